@@ -61,6 +61,7 @@ static void recount_target_set(struct broker_backlog *self) {
 void backlog_counter_restart(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     recount_target_set(self);
+    if (counter->counted > counter->recount_end) counter->recount_end = counter->counted;
     if (counter->counted > counter->indexed) counter->indexed = counter->counted;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     acked_taken_messages_withdraw(self);
@@ -119,10 +120,16 @@ void backlog_counter_sync_with_acks(struct broker_backlog *self) {
     if (counter->keeps_weights) backlog_counter_restart(self);
 }
 
+static bool is_counting_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
+    const struct backlog_counter *counter = &self->counter;
+    return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
+           managed_ledger_reads_tiered(self->topic->log, ordinal);
+}
+
 // Returns whether a count that may be too high has to be redone. Only a limit makes that worth
-// reading the entries again.
-static bool needs_recount(const struct backlog_counter *counter) {
-    return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
+// reading tiered storage.
+static bool needs_recount(const struct broker_backlog *self) {
+    return self->counter.may_be_high && !is_counting_paused_at(self, backlog_acks(self)->done + 1);
 }
 
 // Restarts the count if necessary. A backlog with delayed entries always restarts, since their
@@ -132,8 +139,9 @@ void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
     (void)external_changes_detect(self);
     recount_target_set(self);
+    counter->recount_end = broker_topic_last_readable(self->topic);
     counter->has_exact_bytes &= is_current;
-    if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(counter) ||
+    if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(self) ||
         (counter->needs_bytes && !counter->has_exact_bytes))
         backlog_counter_restart(self);
 }
@@ -142,7 +150,7 @@ void broker_backlog_set_needs(struct broker_backlog *backlog, bool needs_bytes, 
     if (backlog->topic && needs_count != backlog->counter.needs_count) backlog_wake(backlog);
     backlog->counter.needs_bytes = needs_bytes;
     backlog->counter.needs_count = needs_count;
-    if (backlog->topic && needs_recount(&backlog->counter)) backlog_counter_restart(backlog);
+    if (backlog->subscription && needs_recount(backlog)) backlog_counter_restart(backlog);
     if (backlog->topic && !backlog->counter.has_exact_bytes) exact_bytes_invalidate(backlog);
 }
 
@@ -262,14 +270,11 @@ static void on_entries_read(void *context, const struct managed_read *read, rt_e
         else
             err = RT_EAGAIN;
     }
-    if (err) rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
+    if (err) {
+        counter->recount_end = broker_topic_last_readable(self->topic);
+        rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
+    }
     backlog_mark_changed(self);
-}
-
-static bool is_counting_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
-    const struct backlog_counter *counter = &self->counter;
-    return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
-           managed_ledger_reads_tiered(self->topic->log, ordinal);
 }
 
 bool backlog_counter_is_paused(const struct broker_backlog *self) {
@@ -336,6 +341,28 @@ bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     return true;
 }
 
+static uint64_t first_uncounted(const struct broker_backlog *self) {
+    return broker_acks_next_open(backlog_acks(self), self->counter.counted + 1);
+}
+
+// Whether the counter has yet to read an entry up to `end`.
+static bool has_to_count_up_to(const struct broker_backlog *self, uint64_t end) {
+    if (self->counter.counted >= end) return false;
+    const uint64_t first = first_uncounted(self);
+    return first <= end && first <= broker_topic_last_readable(self->topic) &&
+           !is_counting_paused_at(self, first);
+}
+
+bool broker_backlog_has_counted(struct broker_backlog *backlog, uint64_t end) {
+    struct backlog_counter *counter = &backlog->counter;
+    if (!backlog->topic) return false;
+    backlog_counter_sync_with_acks(backlog);
+    if (!has_to_count_up_to(backlog, end)) return true;
+    if (!counter->wanted) backlog_wake(backlog);
+    if (!counter->wanted || end < counter->wanted) counter->wanted = end;
+    return false;
+}
+
 // An awaited count reads even without free memory, which the waiting publishes may have used up.
 void backlog_counter_advance(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
@@ -345,7 +372,7 @@ void backlog_counter_advance(struct broker_backlog *self) {
                     !counter->has_delays;
     if ((!is_blank || counter->may_be_high) && backlog_acks(self)->done >= counter->counted)
         backlog_counter_restart(self);
-    counter->counted = broker_acks_next_open(backlog_acks(self), counter->counted + 1) - 1;
+    counter->counted = first_uncounted(self) - 1;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     counter->sifted = broker_acks_next_open(backlog_acks(self), counter->sifted + 1) - 1;
     if ((counter->is_awaited || counter->is_overdue) && !is_count_behind(self)) {
@@ -353,9 +380,14 @@ void backlog_counter_advance(struct broker_backlog *self) {
         rt_timer_cancel(&counter->progress);
         self->has_changed = true;
     }
+    if (counter->wanted && !has_to_count_up_to(self, counter->wanted)) {
+        counter->wanted = 0;
+        self->has_changed = true;
+    }
     if (counter->is_reading || self->purges || rt_timer_is_armed(&counter->pause)) return;
     const uint64_t passed = read_start_choose(self, last);
-    if (passed >= last || (!counter->is_awaited && !backlog_may_read(self))) return;
+    if (passed >= last || (!counter->is_awaited && !counter->wanted && !backlog_may_read(self)))
+        return;
     counter->is_reading = true;
     backlog_read(self, passed + 1, last, on_entries_read, self);
 }
@@ -408,13 +440,17 @@ static bool has_unread_entries(const struct broker_backlog *self, uint64_t last)
 
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
     const struct backlog_counter *counter = &backlog->counter;
-    if (!backlog->topic) return (struct broker_backlog_counts){0};
+    if (!backlog->topic) return (struct broker_backlog_counts){.is_recounting = true};
     if (backlog_is_stream(backlog)) return stream_counts(backlog);
     backlog_counter_sync_with_acks(backlog);
     const struct broker_acks *acks = backlog_acks(backlog);
     uint64_t last = broker_topic_last_readable(backlog->topic);
     struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
-                                           .withdrawals = backlog->taken.withdrawals};
+                                           .withdrawals = backlog->taken.withdrawals,
+                                           .end = last};
+    counts.is_recounting = has_to_count_up_to(backlog, counter->recount_end);
+    counts.is_estimate =
+        counter->may_be_high || (counter->counted < last && backlog_counter_is_paused(backlog));
     counts.has_withheld = may_have_uncounted_messages(backlog, last);
     uint64_t others = acks->done + acks->behind + backlog->taken.count +
                       other_consumers_unacked(backlog) + counts.delayed;

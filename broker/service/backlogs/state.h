@@ -48,6 +48,8 @@ struct backlog_counter {
     uint64_t owed;       // the counts may be too low until it has reached this ordinal
     bool is_overdue;     // the awaited count has stalled, and is not awaited until it is complete
     int64_t furthest;    // the most entries from the cursor on that `progress` has found counted
+    uint64_t recount_end;  // the counts are partial until it has reached this ordinal
+    uint64_t wanted;       // a request waits until it has reached this ordinal; 0: none does
     struct rt_timer progress;
     struct backlog_weights weights;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks

@@ -158,6 +158,13 @@ class Batches(CountsCase):
         self.publish(self.channel(self.east), numbered(98, 100))
         self.assertEqual(self.bodies(self.east), numbered(100, 98))
 
+    def test_a_queue_without_a_limit_does_not_count_such_messages_either(self):
+        self.fill(100)
+        self.restart_east(listens=False)
+        self.acknowledge_by_pulsar(98)
+        self.restart_east(listens=True)
+        self.assertEqual(self.count(self.east), 2)
+
     def test_messages_that_a_pulsar_consumer_has_acknowledged_push_nothing_out(self):
         self.fill(100, arguments={"x-max-length": 100})
         time.sleep(2)  # an idle queue gives back what it has read ahead

@@ -292,6 +292,11 @@ static void topic_ack(struct amqp_backlog *backlog, struct amqp_message_id id) {
     stage.memory->ack(backlog, id);
 }
 
+static bool topic_has_counted(struct amqp_backlog *backlog, uint64_t end) {
+    (void)backlog, (void)end;
+    return !rig.is_recounting;
+}
+
 static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
     (void)backlog;
     rig.notes = notes;
@@ -336,6 +341,7 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
     stage.kind.fetch = topic_fetch;
     stage.kind.claim = topic_claim;
     stage.kind.ack = topic_ack;
+    stage.kind.has_counted = topic_has_counted;
     stage.kind.note = topic_note;
     stage.kind.close = topic_close;
     stage.backlog->kind = &stage.kind;

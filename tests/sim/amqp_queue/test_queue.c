@@ -199,6 +199,38 @@ Test(amqp_queue, a_queue_does_not_expire_while_a_declare_waits_for_its_counts) {
 
 // FAULTS AND LIMITS
 
+Test(amqp_queue, a_request_fails_and_changes_nothing_if_the_count_never_ends) {
+    const struct amqp_queue_request requests[] = {
+        REQUEST(DECLARE, .consumer = 0), REQUEST(GET, .consumer = 0), REQUEST(PURGE, .consumer = 0),
+        REQUEST(DELETE, .deletion.if_empty = true)};
+    open_after_move(3, 0);
+    rig.is_recounting = true;
+    join(0);
+    for (unsigned i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
+        rig_send(0, requests[i]);
+        rig_wait_ms(25000);
+        cr_assert_eq(rig.ends[0].answers, i);
+        rig_wait_ms(2000);
+        cr_assert(rig.ends[0].answers == i + 1 && rig.ends[0].answer.result == AMQP_QUEUE_FAILED);
+        cr_assert_eq(rig_stats().ready, 3);
+    }
+    rig_close();
+}
+
+Test(amqp_queue, a_get_that_waits_for_the_count_holds_up_no_consumer) {
+    open_after_move(3, 0);
+    rig.is_recounting = true;
+    join(0);
+    join(1);
+    rig_send(0, REQUEST(GET, .consumer = 0));
+    rig_wait_ms(2000);
+    consume(1, TERMS(.prefetch = 9));
+    rig_wait_ms(10);
+    cr_assert(rig.ends[1].deliveries == 3 && !rig.ends[0].deliveries);
+    cr_assert(rig.ends[0].answers == 1 && rig.ends[0].answer.result == AMQP_QUEUE_EMPTY);
+    rig_close();
+}
+
 Test(amqp_queue, a_dead_letter_reaches_the_successor_of_a_deleted_target) {
     rig_open(1);
     terms->message_ttl_ms = 0;

@@ -24,7 +24,7 @@ static const char golden[] =
     "0000000f01010c000000000000000009080a00"
     "0000000e01010a0400000000000000000001"
     "00000003020101"
-    "0000002203010100060000000000000000010212010000000000020000000000000000000003"
+    "00000024030101000600000000000000000102140100000000000200000000000000000000030100"
     "0000003703010200000000000000000009000000080a060701000100016b0200000000000000000000000000"
     "0000000000000000000004626f6479"
     "0000001003010408000000000000000000000000"
@@ -41,7 +41,8 @@ static const struct amqp_message *message_new(struct rt_slab_pool *pool, struct 
 static void all_push(struct amqp_packets *packets, const struct amqp_message *message) {
     const struct amqp_destination queue = {.address = {rt_bytes_of("t/n"), rt_bytes_of("q"), 7},
                                            .loop = 2};
-    const struct amqp_queue_stats stats = {.ready = 1, .consumers = 2, .exhausted = 3};
+    const struct amqp_queue_stats stats = {
+        .ready = 1, .consumers = 2, .exhausted = 3, .is_counting = 1};
     const struct amqp_packet all[] = {
         {AMQP_PACKET_ATTACH, 1, .destination = &queue},
         REQUEST(AMQP_REQUEST_PUBLISH, 3, .publish = {message, {8, 1, .is_repeat = true}}),
@@ -103,6 +104,20 @@ Test(amqp_stream, parcels_keep_their_bytes_in_pieces_of_every_size) {
         golden_assert(&second);
     }
     amqp_message_drop(message);
+    rt_slab_pool_free(pool);
+}
+
+Test(amqp_stream, statistics_that_a_broker_does_not_send_are_zero) {
+    static const uint8_t answer[] = {0, 0, 0, 34, 3, 1, 1, 0, 6, [17] = 1, 2, 18, 1, [37] = 3};
+    struct rt_slab_pool *pool = rt_slab_pool_new(0);
+    struct amqp_decoder decoder = {0};
+    struct amqp_packets got = {0};
+    cr_assert(amqp_decoder_feed(&decoder, pool, RT_BYTES(answer, sizeof(answer)), &got));
+    const struct amqp_queue_stats *stats = amqp_packets_at(&got, 0)->event.stats;
+    cr_assert(stats->ready == 1 && stats->exhausted == 3);
+    cr_assert(!stats->is_counting && !stats->is_estimate);
+    amqp_packets_pop(&got);
+    amqp_decoder_fini(&decoder);
     rt_slab_pool_free(pool);
 }
 

@@ -36,6 +36,7 @@ function queueNameDraw(queue) {
         queue.topic ? h("a", { href: addressOf(queue.topic) }, shownName(queue.name)) : shownName(queue.name),
         queue.topic ? null : tag(queue.exclusive ? "exclusive" : "in memory"),
         queue.state === "down" ? tag("does not answer", "bad") : null,
+        queue.state === "counting" ? tag("counting its messages", "warn") : null,
     ];
 }
 

@@ -38,6 +38,9 @@ struct amqp_backlog_counts {
     uint64_t withdrawals;  // rises when others have removed taken messages; see `is_taken`
     bool has_withheld;     // there may be messages that no count includes
     bool may_have_more;    // `ready` is 0, but `peek` has a message or `changed` follows
+    bool is_recounting;    // the counts are partial, and must not be shown
+    bool is_estimate;      // messages in tiered storage are not read for the counts
+    uint64_t end;          // for `has_counted`
 };
 
 // The state that a queue leaves to its next owner. It is stored soon after a change, and at an
@@ -109,6 +112,9 @@ struct amqp_backlog_kind {
     // Returns whether the counts are still incomplete, so no limit can be applied. If so, `changed`
     // is called later.
     bool (*awaits_count)(struct amqp_backlog *backlog);
+    // Returns whether the counts cover the messages that were stored when they had this `end`, or
+    // are an estimate. If not, `changed` is called when they do, which may be never.
+    bool (*has_counted)(struct amqp_backlog *backlog, uint64_t end);
     // Keeps a copy of a taken message for an administrator. Returns false, without starting `op`,
     // if the message is to be dropped. `op` fails only if the backlog is lost or closed.
     bool (*park)(struct amqp_backlog *backlog, struct amqp_message_id id,

@@ -119,7 +119,10 @@ static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
                                         .delayed = counts.delayed,
                                         .withdrawals = counts.withdrawals,
                                         .has_withheld = counts.has_withheld,
-                                        .may_have_more = counts.may_have_more};
+                                        .may_have_more = counts.may_have_more,
+                                        .is_recounting = counts.is_recounting,
+                                        .is_estimate = counts.is_estimate,
+                                        .end = counts.end};
 }
 
 static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) {
@@ -146,6 +149,10 @@ static bool topic_may_take(struct amqp_backlog *backlog, struct amqp_message_id 
 
 static bool topic_awaits_count(struct amqp_backlog *backlog) {
     return broker_backlog_awaits_count(service_backlog_of(backlog));
+}
+
+static bool topic_has_counted(struct amqp_backlog *backlog, uint64_t end) {
+    return broker_backlog_has_counted(service_backlog_of(backlog), end);
 }
 
 static bool topic_is_taken(struct amqp_backlog *backlog, struct amqp_message_id id) {
@@ -421,6 +428,7 @@ static const struct amqp_backlog_kind topic_kind = {.append = topic_append,
                                                     .release = topic_release,
                                                     .may_take = topic_may_take,
                                                     .awaits_count = topic_awaits_count,
+                                                    .has_counted = topic_has_counted,
                                                     .is_taken = topic_is_taken,
                                                     .take = topic_take,
                                                     .claim = topic_claim,

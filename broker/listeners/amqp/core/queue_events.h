@@ -142,6 +142,8 @@ struct amqp_queue_stats {
     uint64_t active_consumer;  // the id of the exclusive or single active consumer, or 0
     uint64_t published, refused, delivered, gotten, redelivered, acked;  // totals
     uint64_t rejected, expired, overflowed, exhausted;  // totals, by the reason of death
+    uint64_t is_counting;  // 1: `ready`, `ready_bytes` and `delayed` are partial
+    uint64_t is_estimate;  // 1: they are estimated, since messages are in tiered storage
 };
 
 enum amqp_event_kind {
@@ -169,7 +171,8 @@ struct amqp_queue_event {
     uint32_t messages;   // ready (DECLARE, GET) or removed (PURGE, DELETE)
     uint32_t consumers;  // DECLARE
     struct amqp_delivery delivery;
-    const struct amqp_queue_stats *stats;  // STATS
+    // STATS. A DELETE has them, with `is_counting`, if `messages` is not known.
+    const struct amqp_queue_stats *stats;
 };
 
 // THE QUEUE'S SIDE OF A LINK. Loop: the queue's.

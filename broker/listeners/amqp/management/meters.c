@@ -85,7 +85,14 @@ struct sample {
     size_t count;
     struct rt_bytes space, name;
     uint64_t values[QUEUE_STATS];
+    bool is_counting;
 };
+
+// Whether the value is partial, and so is not shown.
+static bool sample_omits(const struct sample *sample, size_t index) {
+    return sample->is_counting && (index == MESSAGES || index == READY || index == DELAYED ||
+                                   index == BYTES || index == READY_BYTES);
+}
 
 union series {
     struct rt_counter counter;
@@ -99,6 +106,7 @@ struct meter {
     double rates[QUEUE_STATS];
     union series *series;  // one for each statistic; NULL: it has no metrics
     size_t series_count;
+    bool is_counting;  // of the sample for which the series were registered
 };
 
 struct amqp_meters {
@@ -132,7 +140,8 @@ static struct sample queue_sample(const struct amqp_queue_address *address,
                             [GOTTEN] = f->gotten,
                             [REDELIVERED] = f->redelivered,
                             [ACKED] = f->acked,
-                            [DIED] = f->rejected + f->expired + f->overflowed + f->exhausted}};
+                            [DIED] = f->rejected + f->expired + f->overflowed + f->exhausted},
+                           f->is_counting};
 }
 
 static struct sample exchange_sample(struct rt_bytes space, const struct amqp_exchange *exchange) {
@@ -142,7 +151,8 @@ static struct sample exchange_sample(struct rt_bytes space, const struct amqp_ex
                            exchange->name,
                            {[ARRIVED] = exchange->published,
                             [ROUTED] = exchange->published - exchange->unroutable,
-                            [UNROUTABLE] = exchange->unroutable}};
+                            [UNROUTABLE] = exchange->unroutable},
+                           false};
 }
 
 static struct meter *meter_find(const struct amqp_meters *meters, const struct sample *sample,
@@ -156,7 +166,8 @@ static struct meter *meter_find(const struct amqp_meters *meters, const struct s
 
 // SAMPLING
 
-static void series_register(struct amqp_meters *meters, struct meter *meter,
+// Registers the series that the sample has a value for, and withdraws the others.
+static void series_register(const struct amqp_meters *meters, struct meter *meter,
                             const struct sample *sample) {
     const struct amqp_server *server = meters->server;
     struct rt_metrics *metrics = rt_loop_machine(server->loop)->metrics;
@@ -166,15 +177,18 @@ static void series_register(struct amqp_meters *meters, struct meter *meter,
     rt_metric_label(&labels, "namespace", sample->space);
     rt_metric_label(&labels, is_queue ? "queue" : "exchange",
                     sample->name.size ? sample->name : RT_BYTES_LITERAL("amq.default"));
-    meters->metrics_left--;
-    meter->series = rt_alloc_zero(sample->count, sizeof(*meter->series));
-    meter->series_count = sample->count;
+    meter->is_counting = sample->is_counting;
     for (size_t i = 0; i < sample->count; i++) {
         const struct statistic *statistic = &sample->stats[i];
-        if (statistic->metric && statistic->details)
+        struct rt_metric *metric = &meter->series[i].counter.metric;
+        if (sample_omits(sample, i))
+            rt_metric_unregister(metric);
+        else if (!statistic->metric || metric->metrics)
+            continue;
+        else if (statistic->details)
             rt_counter_register(&meter->series[i].counter, metrics, statistic->metric,
                                 statistic->help, (const char *)labels.data);
-        else if (statistic->metric)
+        else
             rt_gauge_register(&meter->series[i].gauge, metrics, statistic->metric, statistic->help,
                               (const char *)labels.data);
     }
@@ -191,9 +205,13 @@ static void sample_record(struct amqp_meters *meters, const struct sample *sampl
         HASH_ADD(hh, meters->table, key, sizeof(key), meter);
     }
     // A name that is not UTF-8 gets no series, because two such names could get the same label.
-    if (is_lasting && !meter->series && meters->metrics_left > 0 &&
-        rt_utf8_valid_size(sample->name) == sample->name.size)
-        series_register(meters, meter, sample);
+    const bool gets_series = is_lasting && !meter->series && meters->metrics_left > 0 &&
+                             rt_utf8_valid_size(sample->name) == sample->name.size;
+    if (gets_series) {
+        meters->metrics_left--;
+        meter->series = rt_alloc_zero(sample->count, sizeof(*meter->series));
+        meter->series_count = sample->count;
+    }
     meter->sampled_ns = now_ns;
     for (size_t i = 0; i < sample->count; i++) {
         // A total that has fallen was reset to 0.
@@ -203,9 +221,11 @@ static void sample_record(struct amqp_meters *meters, const struct sample *sampl
         meter->rates[i] = (double)more * RT_NS_PER_S / (double)(now_ns - meters->sampled_ns);
         if (meter->series && sample->stats[i].details)
             rt_counter_add(&meter->series[i].counter, more);
-        else if (meter->series)
+        else if (meter->series && !sample_omits(sample, i))
             rt_gauge_set(&meter->series[i].gauge, (int64_t)value);
     }
+    if (gets_series || (meter->series && meter->is_counting != sample->is_counting))
+        series_register(meters, meter, sample);
 }
 
 static void vhost_sample(struct amqp_meters *meters, const struct amqp_vhost *vhost) {
@@ -280,7 +300,7 @@ static json_t *sample_json(const struct sample *sample, const double *rates) {
     json_t *levels = json_object(), *totals = json_object();
     for (size_t i = 0; i < sample->count; i++) {
         const struct statistic *statistic = &sample->stats[i];
-        if (!statistic->member) continue;
+        if (!statistic->member || sample_omits(sample, i)) continue;
         amqp_member_set_count(statistic->details ? totals : levels, statistic->member,
                               sample->values[i]);
         if (statistic->details)
@@ -294,7 +314,9 @@ json_t *amqp_meters_queue_json(const struct amqp_server *server,
                                const struct amqp_queue_address *address,
                                const struct amqp_queue_stats *stats) {
     const struct sample sample = queue_sample(address, stats);
-    return sample_json(&sample, rates_of(server->meters, &sample));
+    json_t *row = sample_json(&sample, rates_of(server->meters, &sample));
+    if (stats->is_estimate) json_object_set_new(row, "messages_estimated", json_true());
+    return row;
 }
 
 json_t *amqp_meters_exchange_json(const struct amqp_server *server, struct rt_bytes space,
@@ -315,7 +337,7 @@ json_t *amqp_meters_sums_json(struct amqp_server *server, const struct amqp_vhos
     *checksum = 0;
     for (const struct amqp_queue_definition *at = NULL; (at = amqp_queue_next(vhost, at));) {
         struct amqp_queue_stats stats;
-        if (!amqp_queues_stats(server, at->address.id, &stats)) continue;
+        if (!amqp_queues_stats(server, at->address.id, &stats) || stats.is_counting) continue;
         const struct sample sample = queue_sample(&at->address, &stats);
         const double *rates = rates_of(server->meters, &sample);
         for (size_t i = 0; i < QUEUE_STATS; i++) {

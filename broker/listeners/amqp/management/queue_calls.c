@@ -144,7 +144,20 @@ struct counting {
 
 static void stats_merge(json_t *row, json_t *stats) {
     json_object_update(row, stats);
-    json_object_set_new(row, "state", json_string("running"));
+    json_object_set_new(row, "state",
+                        json_string(json_object_get(row, "messages") ? "running" : "counting"));
+}
+
+// A request by name or regex fails without a count, since an autoscaler would read that as 0.
+static bool needs_all_counts(const struct amqp_call *call) {
+    const struct counting *counting = call->state;
+    return counting->name || amqp_call_flag(call, "use_regex");
+}
+
+// A queue that is asked over a link waits briefly for its count.
+static bool row_needs_query(const struct amqp_call *call, const json_t *row) {
+    return !json_object_get(row, "state") ||
+           (amqp_member_is(row, "state", "counting") && needs_all_counts(call));
 }
 
 static void broker_stats_merge_into_rows(struct amqp_call *call) {
@@ -164,19 +177,19 @@ static void fanout_start(struct amqp_call *call, amqp_step *next) {
     call->next = next;
 }
 
-// Drops the rows without a state: their queues were deleted meanwhile. If a queue is down, a
-// request by name or regex fails, since an autoscaler would read a missing count as 0.
+// Drops the rows without a state: their queues were deleted meanwhile.
 static void uncounted_rows_handle(struct amqp_call *call) {
-    const struct counting *counting = call->state;
     json_t *rows = amqp_call_keep(call, json_array());
     broker_stats_merge_into_rows(call);
     for (size_t i = 0; i < json_array_size(call->rows); i++) {
         json_t *row = json_array_get(call->rows, i);
-        if (json_object_get(row, "state")) json_array_append(rows, row);
-        if (amqp_member_is(row, "state", "down") &&
-            (counting->name || amqp_call_flag(call, "use_regex")))
-            amqp_call_refuse(call, 503, "queue '%s' does not answer",
-                             json_string_value(json_object_get(row, "name")));
+        if (!json_object_get(row, "state")) continue;
+        json_array_append(rows, row);
+        if (!amqp_member_is(row, "state", "running") && needs_all_counts(call))
+            amqp_call_refuse(call, 503, "queue '%s' %s",
+                             json_string_value(json_object_get(row, "name")),
+                             amqp_member_is(row, "state", "down") ? "does not answer"
+                                                                  : "is counting its messages");
     }
     call->rows = rows;
 }
@@ -228,7 +241,7 @@ static void queue_note_if_idle(struct amqp_scope *scope,
     json_t *id = amqp_queue_id_json(queue->address.id);
     json_t *row = json_object_get(counting->rows_by_id, json_string_value(id));
     json_decref(id);
-    if (!row || json_object_get(row, "state")) return;
+    if (!row || !row_needs_query(call, row)) return;
     struct idle_queue *idle = rt_arena_alloc(&call->arena, sizeof(*idle));
     *idle = (struct idle_queue){.next = counting->idle,
                                 .scope = scope,
@@ -240,16 +253,16 @@ static void queue_note_if_idle(struct amqp_scope *scope,
     json_object_set_new(row, "state", json_string("down"));
 }
 
-static bool all_rows_have_state(const json_t *rows) {
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        if (!json_object_get(json_array_get(rows, i), "state")) return false;
+static bool any_row_needs_query(const struct amqp_call *call) {
+    for (size_t i = 0; i < json_array_size(call->rows); i++) {
+        if (row_needs_query(call, json_array_get(call->rows, i))) return true;
     }
-    return true;
+    return false;
 }
 
 static void idle_queues_find(struct amqp_call *call) {
     broker_stats_merge_into_rows(call);
-    if (all_rows_have_state(call->rows)) return;
+    if (!any_row_needs_query(call)) return;
     amqp_scopes_each (scope, call) {
         for (const struct amqp_queue_definition *at = NULL;
              (at = amqp_queue_next(scope->vhost, at));)

@@ -9,13 +9,14 @@ enum { DEAD_LETTERS_TIMEOUT_MS = 5000 };
 struct waiter {
     struct rt_list link;
     struct amqp_asker asker;
+    uint32_t messages;
     bool is_cancel;  // It has succeeded even if the deletion fails.
+    bool lacks_count;
 };
 
 struct amqp_deletion {
     struct amqp_queue *queue;
     struct rt_list waiters;
-    uint32_t messages;
     uint64_t dead_total, deadline_ns;
     struct amqp_change change;
     struct amqp_backlog_op noting;
@@ -24,11 +25,14 @@ struct amqp_deletion {
 };
 
 static void deletion_finish(struct amqp_queue *queue, enum amqp_queue_result result) {
+    static const struct amqp_queue_stats uncounted = {.is_counting = true};
     struct amqp_deletion *deletion = queue->deletion;
     rt_list_each_safe (node, &deletion->waiters) {
         struct waiter *waiter = rt_container_of(node, struct waiter, link);
-        const struct amqp_queue_event answer = {
-            .result = waiter->is_cancel ? AMQP_QUEUE_OK : result, .messages = deletion->messages};
+        const struct amqp_queue_event answer = {.result =
+                                                    waiter->is_cancel ? AMQP_QUEUE_OK : result,
+                                                .messages = waiter->messages,
+                                                .stats = waiter->lacks_count ? &uncounted : NULL};
         if (result == AMQP_QUEUE_MOVED) waiter->asker.serial = 0;
         amqp_asker_answer_with(waiter->asker, answer);
         rt_free(waiter);
@@ -61,16 +65,15 @@ static void deletion_begin(struct amqp_queue *queue) {
     if (queue->deletion) return;
     struct amqp_deletion *deletion = queue->deletion = RT_NEW(struct amqp_deletion);
     deletion->queue = queue;
-    deletion->messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
     deletion->dead_total = queue->taken.unsent_total;
     deletion->deadline_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_TIMEOUT_MS * RT_NS_PER_MS;
     deletion->change.done = on_record_removed;
     rt_list_init(&deletion->waiters);
 }
 
-static void deletion_add_waiter(struct amqp_queue *queue, struct amqp_asker asker, bool is_cancel) {
+static void deletion_add_waiter(struct amqp_queue *queue, struct waiter draft) {
     struct waiter *waiter = rt_alloc(sizeof(*waiter));
-    *waiter = (struct waiter){.asker = asker, .is_cancel = is_cancel};
+    *waiter = draft;
     deletion_begin(queue);
     rt_list_push_back(&queue->deletion->waiters, &waiter->link);
 }
@@ -110,8 +113,13 @@ static void on_deletion_recorded(struct amqp_backlog_op *op, rt_err err) {
 }
 
 // `if_empty` cannot block producers of other protocols, since they do not pass through the queue.
-void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
-    deletion_add_waiter(queue, asker, false);
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty,
+                           bool has_count) {
+    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    deletion_add_waiter(
+        queue, (struct waiter){.asker = asker,
+                               .messages = amqp_count_for_client(amqp_ready_to_show(&counts)),
+                               .lacks_count = !has_count});
     struct amqp_deletion *deletion = queue->deletion;
     deletion->is_requested = true;
     if (!if_empty || deletion->if_empty) return;
@@ -128,7 +136,7 @@ bool amqp_deletion_bars_publishes(const struct amqp_queue *queue) {
 
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {
     if (queue_is_abandoned(queue) && is_deletion_due_in_all_regions(queue, true))
-        deletion_add_waiter(queue, asker, true);
+        deletion_add_waiter(queue, (struct waiter){.asker = asker, .is_cancel = true});
     else
         amqp_asker_answer(asker, AMQP_QUEUE_OK);
 }

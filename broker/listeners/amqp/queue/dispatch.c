@@ -44,22 +44,26 @@ static bool queue_may_drop(const struct amqp_queue *queue) {
     return queue->terms->overflow == AMQP_OVERFLOW_DROP_HEAD && queue->taken.dead < DEAD_MAX;
 }
 
-// Whether the queue seems to exceed its length limit. Unlike head_overflows, this also counts
+// Whether the queue seems to exceed its length limit. Unlike queue_exceeds_limit, this also counts
 // entries that may turn out to hold no ready message.
 static bool queue_seems_too_long(const struct amqp_queue *queue) {
     return queue->terms->length_max != AMQP_NO_LIMIT && queue_may_drop(queue) &&
            amqp_queue_counts(queue).ready > queue->terms->length_max;
 }
 
-static bool head_overflows(const struct amqp_queue *queue, const struct amqp_head *head) {
+// Whether the head is dropped if the queue exceeds a limit.
+static bool head_may_overflow(const struct amqp_queue *queue, const struct amqp_head *head) {
     const struct amqp_queue_terms *terms = queue->terms;
     if (terms->length_max == AMQP_NO_LIMIT && terms->bytes_max == AMQP_NO_LIMIT) return false;
     if (!queue_may_drop(queue)) return false;
     if (had_ready_consumer_since(queue, head, head->traits.ready_ms)) return false;
-    if (head->returned && terms->is_quorum && queue->consumers.with_room) return false;
-    struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    return counts.ready - counts.unsure > terms->length_max ||
-           counts.ready_bytes > terms->bytes_max;
+    return !(head->returned && terms->is_quorum && queue->consumers.with_room);
+}
+
+static bool queue_exceeds_limit(const struct amqp_queue *queue) {
+    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    return counts.ready - counts.unsure > queue->terms->length_max ||
+           counts.ready_bytes > queue->terms->bytes_max;
 }
 
 // Takes the head as a dead message. Messages die only as fast as their dead-letter copies are
@@ -105,7 +109,8 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
     if (get) {
         head_messages_expire(queue);
         event.serial = get->asker.serial;
-        event.messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
+        const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+        event.messages = amqp_count_for_client(amqp_ready_to_show(&counts));
         consumer->open_gets--;
         queue->totals.gotten++;
     } else {
@@ -120,21 +125,39 @@ static void head_deliver(struct amqp_queue *queue, const struct amqp_head *head,
     amqp_queue_consumer_review(consumer);
 }
 
-// Serves a get. `head` is NULL if the queue is empty. The get's channel may have closed, or its
-// link broken.
+// Returns NULL if the get's channel has closed.
+static struct amqp_queue_consumer *get_consumer_find(const struct amqp_inquiry *get) {
+    struct amqp_queue_consumer *consumer =
+        amqp_queue_consumer_find(get->queue, get->request.consumer);
+    bool is_open = consumer && consumer->open_gets && consumer->attachment == get->asker.attachment;
+    return is_open ? consumer : NULL;
+}
+
+static void get_close_unserved(const struct amqp_inquiry *get) {
+    struct amqp_queue_consumer *consumer = get_consumer_find(get);
+    if (!consumer) return;
+    consumer->open_gets--;
+    amqp_queue_consumer_review(consumer);
+}
+
+// Serves a get. `head` is NULL if the queue is empty. The get's link may have broken.
 static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
                       const struct amqp_head *head) {
-    struct amqp_queue_consumer *consumer = amqp_queue_consumer_find(queue, get->request.consumer);
-    bool is_open = consumer && consumer->open_gets && consumer->attachment == get->asker.attachment;
-    if (is_open && head && consumer->attachment->on_event) {
+    struct amqp_queue_consumer *consumer = get_consumer_find(get);
+    if (consumer && head && consumer->attachment->on_event) {
         head_deliver(queue, head, consumer, get);
         return amqp_inquiry_forget(get);
     }
-    if (is_open) {
-        consumer->open_gets--;
-        amqp_queue_consumer_review(consumer);
-    }
+    get_close_unserved(get);
     amqp_inquiry_answer(get, (struct amqp_queue_event){.result = AMQP_QUEUE_EMPTY});
+}
+
+// The answer to a get has the number of remaining messages, so it waits for the count.
+static enum step get_await_count(struct amqp_queue *queue, struct amqp_inquiry *get) {
+    if (!amqp_queue_is_due_or_arm(queue, get->give_up_ns)) return STEP_READING;
+    get_close_unserved(get);
+    amqp_inquiry_give_up(get);
+    return STEP_DONE;
 }
 
 static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head *head) {
@@ -186,9 +209,17 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
         return head_dead_letter(queue, &head, AMQP_DEATH_DELIVERY_LIMIT);
     if (head_has_expired(queue, &head, now_ms))
         return head_dead_letter(queue, &head, AMQP_DEATH_EXPIRED);
-    if (head_overflows(queue, &head)) return head_dead_letter(queue, &head, AMQP_DEATH_MAXLEN);
+    const bool may_overflow = head_may_overflow(queue, &head);
+    if (may_overflow && queue_exceeds_limit(queue))
+        return head_dead_letter(queue, &head, AMQP_DEATH_MAXLEN);
     if (!is_wanted) return head_leave_queued(queue, &head, now_ms);
 
+    if (get && !amqp_inquiry_has_count(get)) {
+        const enum step step = get_await_count(queue, get);
+        if (step == STEP_DONE || !queue->consumers.with_room) return step;
+        get = NULL;
+    }
+    if (may_overflow && amqp_queue_awaits_count(queue)) return STEP_READING;
     if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
     if (get && (!queue->consumers.with_room || get->deadline_ns <= amqp_queue_now_ns(queue)))
         get_serve(queue, get, &head);

@@ -1,13 +1,14 @@
 #include "broker/listeners/amqp/queue/inquiries.h"
 
+#include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/consumers.h"
 #include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/queue/deletion.h"
 
 enum { TIMEOUT_MS = 1000 };
-// A purge must not begin after its link has timed it out: it would remove later publishes.
-enum { PURGE_TIMEOUT_MS = AMQP_LINK_TIMEOUT_MS - 5 * TIMEOUT_MS };
+// A request must not begin after its link has timed it out: a purge would remove later publishes.
+enum { GIVE_UP_MS = AMQP_LINK_TIMEOUT_MS - 4 * TIMEOUT_MS };
 
 void amqp_inquiry_add(struct amqp_attachment *attachment,
                       const struct amqp_queue_request *request) {
@@ -18,6 +19,8 @@ void amqp_inquiry_add(struct amqp_attachment *attachment,
                                      .asker = amqp_asker_of(attachment, request->serial),
                                      .request = *request,
                                      .deadline_ns = now_ns + TIMEOUT_MS * RT_NS_PER_MS,
+                                     .give_up_ns = now_ns + GIVE_UP_MS * RT_NS_PER_MS,
+                                     .end = amqp_queue_counts(queue).end,
                                      .dead_total = queue->taken.unsent_total};
     bool is_get = request->kind == AMQP_REQUEST_GET;
     if (is_get) queue->used_ns = now_ns;
@@ -36,16 +39,32 @@ void amqp_inquiry_forget(struct amqp_inquiry *inquiry) {
     rt_free(inquiry);
 }
 
+void amqp_inquiry_give_up(struct amqp_inquiry *inquiry) {
+    const struct amqp_queue *queue = inquiry->queue;
+    if (rt_log_allows(&queue->server->queues->log_limit, "amqp"))
+        rt_log_warn("amqp", "a request failed while a queue counts its messages topic=%.*s",
+                    AMQP_TEXT(queue->definition->topic));
+    amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_FAILED});
+}
+
+bool amqp_inquiry_has_count(const struct amqp_inquiry *inquiry) {
+    struct amqp_backlog *backlog = inquiry->queue->backlog;
+    if (!backlog->kind->has_counted) return !backlog->kind->counts(backlog).is_recounting;
+    return backlog->kind->has_counted(backlog, inquiry->end);
+}
+
 struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     struct amqp_queue_stats stats = queue->totals;
-    stats.ready = counts.ready;
+    stats.is_counting = counts.is_recounting;
+    stats.is_estimate = counts.is_estimate;
+    stats.ready = amqp_ready_to_show(&counts);
     stats.ready_bytes = counts.ready_bytes;
     stats.delayed = counts.delayed;
     stats.unacked = queue->taken.held;
     stats.unacked_bytes = queue->taken.held_bytes;
     stats.dead_waiting = queue->taken.dead;
-    if (queue->drops_after_read && stats.ready > queue->terms->length_max) {
+    if (queue->drops_after_read && !stats.is_counting && stats.ready > queue->terms->length_max) {
         stats.dead_waiting += stats.ready - queue->terms->length_max;
         stats.ready = queue->terms->length_max;
     }
@@ -79,7 +98,7 @@ static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
 }
 
 static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
-    if (amqp_queue_now_ns(queue) >= inquiry->deadline_ns + PURGE_TIMEOUT_MS * RT_NS_PER_MS)
+    if (amqp_queue_now_ns(queue) >= inquiry->give_up_ns)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_FAILED});
     if (amqp_queue_is_paused(queue)) return;
     rt_list_remove(&inquiry->link);
@@ -106,7 +125,7 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     if (if_unused && queue->consumers.count)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_IN_USE});
     amqp_deletion_request(queue, amqp_asker_of(inquiry->asker.attachment, inquiry->asker.serial),
-                          if_empty);
+                          if_empty, amqp_inquiry_has_count(inquiry));
     amqp_inquiry_forget(inquiry);
 }
 
@@ -116,11 +135,27 @@ static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     bool is_declare = inquiry->request.kind == AMQP_REQUEST_DECLARE;
     if (is_declare && queue->deletion) return;
     if (is_declare) amqp_deletion_follow_declare(queue);
-    const struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
+    struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
+    stats.is_counting |= !amqp_inquiry_has_count(inquiry);
     amqp_inquiry_answer(inquiry,
                         (struct amqp_queue_event){.messages = amqp_count_for_client(stats.ready),
                                                   .consumers = queue->consumers.count,
                                                   .stats = is_declare ? NULL : &stats});
+}
+
+// Statistics can say that they lack the count, so they wait only briefly. A queue that cannot be
+// counted can still be deleted.
+static void uncounted_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
+    const struct amqp_queue_request *request = &inquiry->request;
+    if (request->kind == AMQP_REQUEST_STATS) {
+        if (amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns)) counts_serve(queue, inquiry);
+    } else if (!amqp_queue_is_due_or_arm(queue, inquiry->give_up_ns)) {
+        inquiry->deadline_ns = amqp_queue_now_ns(queue) + TIMEOUT_MS * RT_NS_PER_MS;
+    } else if (request->kind == AMQP_REQUEST_DELETE && !request->deletion.if_empty) {
+        delete_serve(queue, inquiry);
+    } else {
+        amqp_inquiry_give_up(inquiry);
+    }
 }
 
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
@@ -133,6 +168,8 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)
             flush_serve(queue, inquiry);
+        else if (!amqp_inquiry_has_count(inquiry))
+            uncounted_serve(queue, inquiry);
         else if (!is_calm && !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
             continue;
         else if (kind == AMQP_REQUEST_PURGE)

@@ -75,11 +75,8 @@ static enum verdict publish_verdict_of(const struct amqp_queue *queue,
         length += queue->taken.dead;
         bytes += queue->taken.dead_bytes;
     }
-    if (is_within_limits(terms, length, bytes, size)) {
-        struct amqp_backlog *backlog = queue->backlog;
-        const bool waits = backlog->kind->awaits_count && backlog->kind->awaits_count(backlog);
-        return waits ? VERDICT_WAIT : VERDICT_APPEND;
-    }
+    if (is_within_limits(terms, length, bytes, size))
+        return amqp_queue_awaits_count(queue) ? VERDICT_WAIT : VERDICT_APPEND;
     may_shrink |= is_within_limits(terms, length - counts.unsure, bytes, size);
     return may_shrink ? VERDICT_WAIT : VERDICT_REFUSE;
 }

@@ -52,6 +52,15 @@ struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue) {
     return counts;
 }
 
+uint64_t amqp_ready_to_show(const struct amqp_backlog_counts *counts) {
+    return counts->ready ? counts->ready : counts->is_estimate && counts->may_have_more;
+}
+
+bool amqp_queue_awaits_count(const struct amqp_queue *queue) {
+    struct amqp_backlog *backlog = queue->backlog;
+    return backlog->kind->awaits_count && backlog->kind->awaits_count(backlog);
+}
+
 uint32_t amqp_count_for_client(uint64_t count) {
     return count < UINT32_MAX ? (uint32_t)count : UINT32_MAX;
 }

@@ -165,6 +165,10 @@ bool amqp_queue_may_read(struct amqp_queue *queue);
 void amqp_queue_end(struct amqp_queue *queue, enum amqp_queue_result result);
 // The counts of the backlog together with the requeued messages.
 struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue);
+// The number of ready messages to show. An estimate is not 0 while there may be a message.
+uint64_t amqp_ready_to_show(const struct amqp_backlog_counts *counts);
+// Returns whether the counts are too incomplete to apply a limit. If so, the queue is woken later.
+bool amqp_queue_awaits_count(const struct amqp_queue *queue);
 uint32_t amqp_count_for_client(uint64_t count);
 uint32_t amqp_delivery_cost(const struct amqp_message *message);
 

@@ -179,6 +179,11 @@ static void queue_delete_finish(struct amqp_channel *channel,
                                  AMQP_NAME_IN(channel, name),
                                  channel->answer.result == AMQP_QUEUE_IN_USE ? "in use"
                                                                              : "not empty");
+    if (channel->answer.lacks_count && !method->nowait)
+        return amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR,
+                                 "queue " AMQP_NAMED
+                                 " was deleted before its messages were counted",
+                                 AMQP_NAME_IN(channel, name));
     // If another broker has removed the record, this one may not have heard of it yet.
     if (amqp_queue_find(channel->conn->hold.vhost, name))
         return amqp_channel_sync(channel, message_count_reply);
