@@ -27,6 +27,7 @@ static void subscription_leave(struct broker_backlog *self) {
     backlog_weights_clear(&self->counter.weights);
     rt_timer_cancel(&self->counter.pause);
     rt_timer_cancel(&self->counter.progress);
+    rt_timer_cancel(&self->counter.wait_timeout);
     rt_timer_cancel(&self->horizon.review);
     rt_timer_cancel(&self->timeout);
 }

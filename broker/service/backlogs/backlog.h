@@ -157,12 +157,16 @@ struct broker_backlog_counts {
     bool may_have_more;  // though `ready` is 0, a peek may find a message that it has to read first
     // The counts are partial, since entries are being counted after a load or a change by others.
     bool is_recounting;
-    bool is_estimate;  // entries in tiered storage are not read for the counts
-    uint64_t end;      // for broker_backlog_has_counted
+    // Entries in tiered storage are not read for the counts, or counting takes too long.
+    bool is_estimate;
+    uint64_t end;  // for broker_backlog_has_counted
+    // What an estimate adds to `ready` and `ready_bytes`. No limit may be applied to these.
+    int64_t correction;
+    uint64_t missing_bytes;
 };
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog);
 // Returns whether the counts cover the entries that were stored when they had this `end`, or are an
-// estimate. If not, `changed` follows when they do, which may be never.
+// estimate. If not, `changed` follows when they do, or become one.
 bool broker_backlog_has_counted(struct broker_backlog *backlog, uint64_t end);
 // Returns true if the counts may be too low for a limit, since entries are being counted; `changed`
 // follows then. Returns false if the count stalls, as at an unreadable entry or through restarts.

@@ -320,6 +320,8 @@ bool backlog_checkpoint_load(struct broker_backlog *self, bool is_new) {
     self->horizon.furthest = checkpoint->delivered;
     backlog_counter_begin(self, was_closed && unacked_entry_count(self) == values[OPEN_ENTRIES]);
     bool is_damaged = values[SURPLUS] > SURPLUS_MAX || values[SURPLUS] < -SURPLUS_MAX;
+    if (!is_damaged)
+        counter->former = (struct backlog_total){values[OPEN_ENTRIES], values[SURPLUS]};
     if (was_rewound || is_damaged || (values[FLAGS] & URGENT)) backlog_counter_restart(self);
     if (was_rewound || (values[FLAGS] & DELAYS)) counter->indexed = 0;
     if (was_rewound) counter->sifted = checkpoint->sifted = 0;

@@ -1,6 +1,8 @@
 // Counts ready messages and their bytes. The cursor counts entries, and the message counter
 // corrects that for batches, chunks and delays. It reads only entries that the backlog has not
 // appended itself. Until an entry is counted, it is taken as one message of zero bytes.
+#include <stdlib.h>
+
 #include "broker/features/delayed/delaying.h"
 #include "broker/features/offsets/offsets.h"
 #include "broker/service/backlogs/state.h"
@@ -10,6 +12,7 @@
 #include "runtime/backoff.h"
 
 enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
+enum { WAIT_TIMEOUT_MS = 10000 };  // well below the 20 s for which some clients wait for an answer
 
 // The messages at other consumers of the subscription.
 static uint64_t other_consumers_unacked(const struct broker_backlog *self) {
@@ -111,7 +114,10 @@ void backlog_counter_sync_with_acks(struct broker_backlog *self) {
     counter->is_stale = false;
     acked_taken_messages_withdraw(self);
     if (counter->keeps_weights) {
-        if (!backlog_weighing_revise(self)) counts_discard_and_restart(self);
+        if (!backlog_weighing_revise(self)) {
+            counts_discard_and_restart(self);
+            counter->is_estimating = true;  // each further change may restart the count
+        }
         if (backlog_weights_next_to_read(&counter->weights)) backlog_wake(self);
         return;
     }
@@ -357,10 +363,38 @@ bool broker_backlog_has_counted(struct broker_backlog *backlog, uint64_t end) {
     struct backlog_counter *counter = &backlog->counter;
     if (!backlog->topic) return false;
     backlog_counter_sync_with_acks(backlog);
-    if (!has_to_count_up_to(backlog, end)) return true;
+    if (counter->is_estimating || !has_to_count_up_to(backlog, end)) return true;
     if (!counter->wanted) backlog_wake(backlog);
     if (!counter->wanted || end < counter->wanted) counter->wanted = end;
     return false;
+}
+
+static int64_t open_entries_up_to(const struct broker_backlog *self, uint64_t ordinal) {
+    const struct broker_acks *acks = backlog_acks(self);
+    return (int64_t)ordinal - (int64_t)(acks->done + acks->behind);
+}
+
+static void on_wait_timeout(struct rt_timer *timer) {
+    struct broker_backlog *self =
+        rt_container_of(timer, struct broker_backlog, counter.wait_timeout);
+    self->counter.is_estimating = true;
+    backlog_mark_changed(self);
+}
+
+// A count can take minutes, and never ends at an unreadable entry. So the time for which it holds
+// clients up is limited for the backlog as a whole, not for each request.
+static void wait_review(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    const bool is_partial = has_to_count_up_to(self, counter->recount_end);
+    if (!is_partial)
+        counter->former =
+            (struct backlog_total){open_entries_up_to(self, counter->counted), counter->surplus};
+    if (!is_partial && !counter->wanted && !is_count_behind(self)) {
+        counter->is_estimating = false;
+        rt_timer_cancel(&counter->wait_timeout);
+    } else if (!counter->is_estimating && !rt_timer_is_armed(&counter->wait_timeout)) {
+        rt_timer_after(&counter->wait_timeout, WAIT_TIMEOUT_MS * RT_NS_PER_MS);
+    }
 }
 
 // An awaited count reads even without free memory, which the waiting publishes may have used up.
@@ -384,6 +418,7 @@ void backlog_counter_advance(struct broker_backlog *self) {
         counter->wanted = 0;
         self->has_changed = true;
     }
+    wait_review(self);
     if (counter->is_reading || self->purges || rt_timer_is_armed(&counter->pause)) return;
     const uint64_t passed = read_start_choose(self, last);
     if (passed >= last || (!counter->is_awaited && !counter->wanted && !backlog_may_read(self)))
@@ -399,6 +434,7 @@ static void on_pause_over(struct rt_timer *timer) {
 void backlog_counter_init(struct broker_backlog *self) {
     rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.count");
     rt_timer_init(&self->counter.progress, self->loop, on_progress_check_due, "backlog.progress");
+    rt_timer_init(&self->counter.wait_timeout, self->loop, on_wait_timeout, "backlog.wait");
 }
 
 // THE RESULT
@@ -438,6 +474,29 @@ static bool has_unread_entries(const struct broker_backlog *self, uint64_t last)
            broker_acks_next_open(backlog_acks(self), subscription->next) <= last;
 }
 
+// Returns the surplus of the last complete count, less an average share for each entry by which the
+// backlog has shrunk since. The count under way applies once it has found more.
+static int64_t surplus_estimate(const struct broker_backlog *self, uint64_t last) {
+    const struct backlog_total former = self->counter.former;
+    const int64_t open = open_entries_up_to(self, last);
+    int64_t surplus = former.surplus;
+    if (open <= 0) return self->counter.surplus;
+    if (open < former.entries)
+        surplus = (int64_t)((double)surplus * (double)open / (double)former.entries);
+    return llabs(surplus) > llabs(self->counter.surplus) ? surplus : self->counter.surplus;
+}
+
+// `ready` is the partial count, which may be negative.
+static void estimate_add(const struct broker_backlog *self, int64_t ready,
+                         struct broker_backlog_counts *counts) {
+    const struct backlog_counter *counter = &self->counter;
+    int64_t estimate = ready - counter->surplus + surplus_estimate(self, counts->end);
+    if (estimate <= 0) estimate = ready > 0;
+    counts->correction = estimate - (int64_t)counts->ready;
+    const uint64_t bytes = (uint64_t)estimate * counter->mean_size;
+    if (bytes > counts->ready_bytes) counts->missing_bytes = bytes - counts->ready_bytes;
+}
+
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
     const struct backlog_counter *counter = &backlog->counter;
     if (!backlog->topic) return (struct broker_backlog_counts){.is_recounting = true};
@@ -448,20 +507,21 @@ struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlo
     struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
                                            .withdrawals = backlog->taken.withdrawals,
                                            .end = last};
-    counts.is_recounting = has_to_count_up_to(backlog, counter->recount_end);
-    counts.is_estimate =
-        counter->may_be_high || (counter->counted < last && backlog_counter_is_paused(backlog));
+    counts.is_recounting =
+        !counter->is_estimating && has_to_count_up_to(backlog, counter->recount_end);
+    counts.is_estimate = counter->is_estimating || counter->may_be_high ||
+                         (counter->counted < last && backlog_counter_is_paused(backlog));
     counts.has_withheld = may_have_uncounted_messages(backlog, last);
     uint64_t others = acks->done + acks->behind + backlog->taken.count +
                       other_consumers_unacked(backlog) + counts.delayed;
     int64_t ready = (int64_t)last - (int64_t)others + counter->surplus;
     counts.may_have_more =
         ready <= 0 && may_count_too_few(backlog, last) && has_unread_entries(backlog, last);
-    if (ready <= 0) return counts;
     bool is_known = counter->needs_bytes || (counter->has_exact_bytes && counter->counted >= last);
-    counts.ready = (uint64_t)ready;
+    counts.ready = ready > 0 ? (uint64_t)ready : 0;
     uint64_t uncounted = last > counter->counted ? last - counter->counted : 0;
     counts.unsure = uncounted < counts.ready ? uncounted : counts.ready;
-    counts.ready_bytes = is_known ? counter->bytes : counts.ready * counter->mean_size;
+    counts.ready_bytes = is_known && ready > 0 ? counter->bytes : counts.ready * counter->mean_size;
+    if (counter->is_estimating && counter->counted < last) estimate_add(backlog, ready, &counts);
     return counts;
 }

@@ -199,7 +199,8 @@ static void on_delays_read(void *context, const struct managed_read *read, rt_er
 void broker_backlog_purge(struct broker_backlog *backlog, struct broker_backlog_op *op) {
     struct operation *self = operation_new(backlog, op);
     if (!backlog->topic) return operation_defer(self, operation_end_as_closed);
-    op->purged = backlog->purges++ ? 0 : broker_backlog_counts(backlog).ready;
+    const struct broker_backlog_counts counts = broker_backlog_counts(backlog);
+    op->purged = backlog->purges++ ? 0 : counts.ready + (uint64_t)counts.correction;
     self->known_delays = broker_delaying_count(backlog->topic);
     self->last = broker_topic_last_readable(backlog->topic);
     queue_copies_record_removal(backlog->topic, self->last);

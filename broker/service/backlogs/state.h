@@ -50,7 +50,11 @@ struct backlog_counter {
     int64_t furthest;    // the most entries from the cursor on that `progress` has found counted
     uint64_t recount_end;  // the counts are partial until it has reached this ordinal
     uint64_t wanted;       // a request waits until it has reached this ordinal; 0: none does
-    struct rt_timer progress;
+    bool is_estimating;    // nobody waits for the count; the counts are an estimate until it ends
+    struct rt_timer progress, wait_timeout;
+    struct backlog_total {
+        int64_t entries, surplus;
+    } former;  // the last complete count, or that of the checkpoint
     struct backlog_weights weights;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;

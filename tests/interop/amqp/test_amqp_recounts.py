@@ -1,4 +1,4 @@
-"""A queue that counts its messages again shows no partial count, and delivers nothing that its limit drops.
+"""A queue that counts its messages again shows no partial count, and locks no application out.
 
 Each test holds the count up by taking an offloaded ledger out of the store for a while."""
 
@@ -144,36 +144,48 @@ class Recounts(AmqpCase):
         return next((int(line.split()[-1]) for line in lines
                      if line.startswith(f"geminga_amqp_queue_{name}{{") and self.queue in line), None)
 
-    def test_lists_sums_and_metrics_omit_the_count(self):
-        self.fill({"x-max-length": 100})
-        with self.second_batch_unreadable():
-            self.crash()
+    def test_lists_sums_and_metrics_omit_the_count_until_it_is_an_estimate(self):
+        def shows_the_estimate():
             (row,) = [row for row in self.server.manage("GET", "queues") if row["name"] == self.queue]
-            self.assertEqual((row["state"], PARTIAL_COUNTS & set(row)), ("counting", set()))
-            self.assertNotIn("messages", self.server.manage("GET", "overview")["queue_totals"])
-            self.assertNotIn("messages", self.server.manage("GET", "vhosts/%2F"))
-            for path in f"queues/%2F/{self.queue}", f"queues/%2F?page=1&use_regex=true&name={self.queue}":
-                with self.assertRaises(urllib.error.HTTPError) as caught:
-                    self.server.manage("GET", path)
-                with caught.exception as error:
+            if row["state"] == "counting":
+                self.assertEqual(PARTIAL_COUNTS & set(row), set())
+            else:
+                self.assertEqual((row["messages"], row["message_bytes"], row["messages_estimated"]),
+                                 (TOTAL, TOTAL * SIZE, True))
+            for sums in self.server.manage("GET", "overview")["queue_totals"], self.server.manage("GET", "vhosts/%2F"):
+                self.assertIn(sums.get("messages"), (None, TOTAL))
+            self.assertIn(self.gauge("messages_ready"), (None, TOTAL))
+            try:
+                self.assertEqual(self.server.manage("GET", path)["messages"], TOTAL)
+                found = self.server.manage("GET", f"queues/%2F?page=1&use_regex=true&name={self.queue}")
+                self.assertEqual([item["messages"] for item in found["items"]], [TOTAL])
+            except urllib.error.HTTPError as error:
+                with error:
                     self.assertEqual(error.code, 503)
-            wait_until("the queue has metrics", lambda: self.gauge("consumers") == 0)
-            self.assertIsNone(self.gauge("messages_ready"))
-        wait_until("the metric is back", lambda: self.gauge("messages_ready") is not None)
-        self.assertEqual(self.gauge("messages_ready"), TOTAL)
-        row = self.server.manage("GET", f"queues/%2F/{self.queue}")
-        self.assertEqual((row["state"], row["messages"]), ("running", TOTAL))
+            return row["state"] == "running"
 
-    def test_a_queue_that_cannot_be_counted_is_deleted_without_a_count(self):
+        path = f"queues/%2F/{self.queue}"
+        for other in self.server.manage("GET", "queues"):
+            self.channel().call("queue.delete", queue=other["name"])
         self.fill({"x-max-length": 100})
         with self.second_batch_unreadable():
             self.crash()
-            asker = self.channel()
-            asker.send("queue.declare", queue=self.queue, passive=True)
-            self.linger()
-            with self.refused(541, "was deleted"):
-                self.channel().call("queue.delete", queue=self.queue)
-            with self.refused(541):
-                asker.expect("queue.declare-ok")
+            wait_until("the queue shows an estimate", shows_the_estimate)
+            wait_until("the metric is back", lambda: self.gauge("messages_ready") == TOTAL)
+        wait_until("the count is exact", lambda: "messages_estimated" not in self.server.manage("GET", path))
+        self.assertEqual(self.server.manage("GET", path)["messages"], TOTAL)
+
+    def test_an_application_starts_on_a_queue_that_cannot_be_counted(self):
+        self.fill({"x-max-length": 100})
+        with self.second_batch_unreadable():
+            self.crash()
+            channel = self.channel()
+            channel.send("queue.declare", queue=self.queue, passive=True, nowait=True)
+            self.assertEqual(channel.declare(self.queue, {"x-max-length": 100}).messages, TOTAL)
+            first = channel.get(self.queue)
+            self.assertEqual((first.body, first.messages), (*bodies(0, 1), TOTAL - 1))
+            channel.consume(self.queue)
+            self.assertEqual([channel.receive().body for _ in range(9)], bodies(1, 10))
+            self.assertEqual(self.channel().call("queue.delete", queue=self.queue).messages, TOTAL - 10)
         with self.refused(404):
             self.channel().count(self.queue)

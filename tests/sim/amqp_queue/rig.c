@@ -297,6 +297,17 @@ static bool topic_has_counted(struct amqp_backlog *backlog, uint64_t end) {
     return !rig.is_recounting;
 }
 
+static bool topic_awaits_count(struct amqp_backlog *backlog) {
+    (void)backlog;
+    return rig.is_recounting;
+}
+
+static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
+    struct amqp_backlog_counts counts = stage.memory->counts(backlog);
+    counts.is_estimate = rig.is_estimate;
+    return counts;
+}
+
 static void topic_note(struct amqp_backlog *backlog, struct amqp_backlog_notes notes) {
     (void)backlog;
     rig.notes = notes;
@@ -342,6 +353,8 @@ struct amqp_backlog *amqp_topic_backlog_open(const struct amqp_backlog_options *
     stage.kind.claim = topic_claim;
     stage.kind.ack = topic_ack;
     stage.kind.has_counted = topic_has_counted;
+    stage.kind.awaits_count = topic_awaits_count;
+    stage.kind.counts = topic_counts;
     stage.kind.note = topic_note;
     stage.kind.close = topic_close;
     stage.backlog->kind = &stage.kind;

@@ -28,6 +28,7 @@ struct rig {
     unsigned backlog;  // messages that the last owner has left
     bool lacks_metadata;
     bool is_recounting;  // the backlog's counts are incomplete
+    bool is_estimate;
     size_t target_count;
     enum amqp_queue_result target_results[RIG_TARGETS];
     uint64_t step_ns;

@@ -199,21 +199,48 @@ Test(amqp_queue, a_queue_does_not_expire_while_a_declare_waits_for_its_counts) {
 
 // FAULTS AND LIMITS
 
-Test(amqp_queue, a_request_fails_and_changes_nothing_if_the_count_never_ends) {
+Test(amqp_queue, a_request_is_served_even_if_the_count_never_ends) {
     const struct amqp_queue_request requests[] = {
         REQUEST(DECLARE, .consumer = 0), REQUEST(GET, .consumer = 0), REQUEST(PURGE, .consumer = 0),
-        REQUEST(DELETE, .deletion.if_empty = true)};
+        REQUEST(DELETE, .consumer = 0)};
+    for (unsigned i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
+        const struct rig_end *end = &rig.ends[0];
+        open_after_move(3, 0);
+        rig.is_recounting = true;
+        join(0);
+        rig_send(0, requests[i]);
+        rig_wait_ms(14000);
+        cr_assert_eq(end->answers + end->deliveries, 0);
+        rig_wait_ms(2000);
+        if (requests[i].kind == AMQP_REQUEST_GET)
+            cr_assert(end->deliveries == 1 && end->delivery.messages == 2);
+        else
+            cr_assert(end->answers == 1 && !end->answer.result && end->answer.messages == 3);
+        rig_close();
+    }
+}
+
+Test(amqp_queue, a_declare_that_needs_no_count_does_not_wait_for_it) {
     open_after_move(3, 0);
     rig.is_recounting = true;
     join(0);
-    for (unsigned i = 0; i < sizeof(requests) / sizeof(*requests); i++) {
-        rig_send(0, requests[i]);
-        rig_wait_ms(25000);
-        cr_assert_eq(rig.ends[0].answers, i);
-        rig_wait_ms(2000);
-        cr_assert(rig.ends[0].answers == i + 1 && rig.ends[0].answer.result == AMQP_QUEUE_FAILED);
-        cr_assert_eq(rig_stats().ready, 3);
-    }
+    rig_send(0, REQUEST(DECLARE, .declare.needs_no_count = true));
+    cr_assert(rig.ends[0].answers == 1 && rig.ends[0].answer.result == AMQP_QUEUE_OK);
+    rig_close();
+}
+
+Test(amqp_queue, a_limit_holds_deliveries_back_only_until_there_is_an_estimate) {
+    open_after_move(3, 0);
+    terms->length_max = 10;
+    rig.is_recounting = true;
+    join(0);
+    rig_wait_ms(100);
+    consume(0, TERMS(.prefetch = 9));
+    rig_wait_ms(2000);
+    cr_assert_eq(rig.ends[0].deliveries, 0);
+    rig.is_estimate = true;
+    join(1);
+    cr_assert_eq(rig.ends[0].deliveries, 3);
     rig_close();
 }
 

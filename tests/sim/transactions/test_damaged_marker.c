@@ -324,7 +324,8 @@ static struct {
     struct broker_backlog *backlog;
     struct broker_backlog_cache cache;
     uint64_t ready;
-    bool is_open, is_closed, has_changed, awaits_count;
+    struct broker_backlog_counts counts;
+    bool is_open, is_closed, has_changed, awaits_count, has_counted;
 } queue;
 
 static void on_queue_opened(void *context, int64_t note, bool is_exact) {
@@ -384,6 +385,22 @@ static void count_expect(uint64_t ready, bool awaits_count) {
     cr_assert_eq(queue.awaits_count, awaits_count);
 }
 
+static void answer_ask(void *unused) {
+    (void)unused;
+    queue.counts = broker_backlog_counts(queue.backlog);
+    queue.has_counted = broker_backlog_has_counted(queue.backlog, queue.counts.end);
+    queue.has_changed = false;
+}
+
+// A request is answered at once, with this count.
+static void answer_expect(int64_t ready, bool is_estimate) {
+    cluster_run(driver.topic->loop, answer_ask, NULL);
+    cr_assert(queue.has_counted && !queue.counts.is_recounting);
+    cr_assert_eq(queue.counts.is_estimate, is_estimate);
+    cr_assert_eq((int64_t)queue.counts.ready + queue.counts.correction, ready, "%d and %d",
+                 (int)queue.counts.ready, (int)queue.counts.correction);
+}
+
 static void queue_fill(unsigned batches) {
     static const uint8_t message[] = {0, 0, 0, 2, 3 << 3, 0};  // its metadata says: no payload
     const struct proto_pulsar_metadata metadata = {.producer_name = RT_BYTES_LITERAL("p"),
@@ -441,6 +458,50 @@ Test(sim_damaged_marker, a_queue_stops_awaiting_a_count_that_stalls) {
     cluster_pass_ms(3000);
     count_expect(26, false);
     queue_close();
+    driver_close();
+}
+
+// The estimate lacks the four acknowledgements from the time when the queue was closed.
+Test(sim_damaged_marker, the_last_complete_count_answers_while_a_count_stalls) {
+    stalled_queue_load();
+    cluster_run(driver.topic->loop, answer_ask, NULL);
+    cr_assert(!queue.has_counted && queue.counts.is_recounting);
+    cluster_pass_ms(10000);
+    cr_assert(queue.has_changed);
+    answer_expect(30, true);
+    damaged = 0;
+    cluster_pass_ms(15000);
+    answer_expect(26, false);
+    queue_close();
+    driver_close();
+}
+
+static void entry_acknowledge(void *ordinal) {
+    (void)broker_subscription_ack(
+        broker_topic_subscription(driver.topic, RT_BYTES_LITERAL(BROKER_QUEUE_SUBSCRIPTION)),
+        *(const uint64_t *)ordinal, NULL, 0);
+}
+
+// With scarce memory the newest entries have no weights, so each acknowledgement restarts the
+// count.
+Test(sim_damaged_marker, no_request_waits_while_others_keep_restarting_the_count) {
+    enum { BATCHES = 500, ACKS = 20 };
+    queue_fill(BATCHES);
+    struct rt_budget *state = rt_state_budget(driver.topic->loop, driver.topic->account);
+    const size_t filler = rt_budget_room(state) / 2;
+    rt_budget_charge(state, filler);
+    uint64_t last = BATCHES;
+    cluster_run(driver.topic->loop, entry_acknowledge, &last);
+    count_expect(BATCHES - 1, true);  // the first change by others is counted while requests wait
+    cluster_pass_ms(1000);
+    while (--last >= BATCHES - ACKS) {
+        cluster_run(driver.topic->loop, entry_acknowledge, &last);
+        answer_expect((int64_t)(last - 1) * BATCH_SIZE, true);
+        cluster_pass_ms(1000);
+        answer_expect((int64_t)(last - 1) * BATCH_SIZE, false);
+    }
+    queue_close();
+    rt_budget_release(state, filler);
     driver_close();
 }
 

@@ -107,6 +107,21 @@ Test(amqp_stream, parcels_keep_their_bytes_in_pieces_of_every_size) {
     rt_slab_pool_free(pool);
 }
 
+Test(amqp_stream, a_declare_says_whether_it_needs_a_count) {
+    struct rt_slab_pool *pool = rt_slab_pool_new(0);
+    for (unsigned flag = 0; flag < 2; flag++) {
+        const struct amqp_packet packet =
+            REQUEST(AMQP_REQUEST_DECLARE, 2, .declare.needs_no_count = flag);
+        struct amqp_encoder encoder = {0};
+        struct amqp_packets got = {0};
+        amqp_packets_push(&encoder.waiting, &packet);
+        transfer(pool, &encoder, UINT16_MAX, &got);
+        cr_assert_eq(amqp_packets_at(&got, 0)->request.declare.needs_no_count, flag);
+        amqp_packets_pop(&got);
+    }
+    rt_slab_pool_free(pool);
+}
+
 Test(amqp_stream, statistics_that_a_broker_does_not_send_are_zero) {
     static const uint8_t answer[] = {0, 0, 0, 34, 3, 1, 1, 0, 6, [17] = 1, 2, 18, 1, [37] = 3};
     struct rt_slab_pool *pool = rt_slab_pool_new(0);

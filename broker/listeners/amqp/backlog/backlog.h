@@ -39,8 +39,11 @@ struct amqp_backlog_counts {
     bool has_withheld;     // there may be messages that no count includes
     bool may_have_more;    // `ready` is 0, but `peek` has a message or `changed` follows
     bool is_recounting;    // the counts are partial, and must not be shown
-    bool is_estimate;      // messages in tiered storage are not read for the counts
+    bool is_estimate;      // messages are in tiered storage, or counting them takes too long
     uint64_t end;          // for `has_counted`
+    // What an estimate adds to `ready` and `ready_bytes`. No limit may be applied to these.
+    int64_t correction;
+    uint64_t missing_bytes;
 };
 
 // The state that a queue leaves to its next owner. It is stored soon after a change, and at an
@@ -113,7 +116,7 @@ struct amqp_backlog_kind {
     // is called later.
     bool (*awaits_count)(struct amqp_backlog *backlog);
     // Returns whether the counts cover the messages that were stored when they had this `end`, or
-    // are an estimate. If not, `changed` is called when they do, which may be never.
+    // are an estimate. If not, `changed` is called when they do, or become one.
     bool (*has_counted)(struct amqp_backlog *backlog, uint64_t end);
     // Keeps a copy of a taken message for an administrator. Returns false, without starting `op`,
     // if the message is to be dropped. `op` fails only if the backlog is lost or closed.

@@ -122,7 +122,9 @@ static struct amqp_backlog_counts topic_counts(struct amqp_backlog *backlog) {
                                         .may_have_more = counts.may_have_more,
                                         .is_recounting = counts.is_recounting,
                                         .is_estimate = counts.is_estimate,
-                                        .end = counts.end};
+                                        .end = counts.end,
+                                        .correction = counts.correction,
+                                        .missing_bytes = counts.missing_bytes};
 }
 
 static const struct amqp_backlog_item *topic_peek(struct amqp_backlog *backlog) {

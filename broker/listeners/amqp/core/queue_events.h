@@ -114,6 +114,9 @@ struct amqp_queue_request {
         struct {
             bool if_unused, if_empty;
         } deletion;
+        struct {
+            bool needs_no_count;
+        } declare;
     };
 };
 
@@ -143,7 +146,7 @@ struct amqp_queue_stats {
     uint64_t published, refused, delivered, gotten, redelivered, acked;  // totals
     uint64_t rejected, expired, overflowed, exhausted;  // totals, by the reason of death
     uint64_t is_counting;  // 1: `ready`, `ready_bytes` and `delayed` are partial
-    uint64_t is_estimate;  // 1: they are estimated, since messages are in tiered storage
+    uint64_t is_estimate;  // 1: they are estimated, as for messages in tiered storage
 };
 
 enum amqp_event_kind {
@@ -171,8 +174,7 @@ struct amqp_queue_event {
     uint32_t messages;   // ready (DECLARE, GET) or removed (PURGE, DELETE)
     uint32_t consumers;  // DECLARE
     struct amqp_delivery delivery;
-    // STATS. A DELETE has them, with `is_counting`, if `messages` is not known.
-    const struct amqp_queue_stats *stats;
+    const struct amqp_queue_stats *stats;  // STATS
 };
 
 // THE QUEUE'S SIDE OF A LINK. Loop: the queue's.

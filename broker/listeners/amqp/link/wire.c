@@ -136,10 +136,12 @@ static void consume_read(struct rt_reader *r, struct amqp_consume *consume) {
 static void request_write(struct rt_writer *w, const struct amqp_queue_request *request) {
     enum amqp_request_kind kind = request->kind;
     rt_write_varint(w, kind);
-    // A settlement has no serial and a publish no consumer, so those slots carry other fields.
+    // A settlement has no serial, and a publish or declare no consumer, so those slots carry other
+    // fields.
     rt_write_varint(w, kind == AMQP_REQUEST_SETTLE ? request->settle.failures : request->serial);
-    rt_write_be64(w, kind == AMQP_REQUEST_PUBLISH ? request->publish.origin.identity
-                                                  : request->consumer);
+    rt_write_be64(w, kind == AMQP_REQUEST_PUBLISH   ? request->publish.origin.identity
+                     : kind == AMQP_REQUEST_DECLARE ? request->declare.needs_no_count
+                                                    : request->consumer);
     if (kind == AMQP_REQUEST_PUBLISH) {
         origin_write(w, &request->publish.origin);
     } else if (kind == AMQP_REQUEST_CONSUME) {
@@ -176,6 +178,8 @@ static void request_read(struct rt_reader *r, struct amqp_queue_request *request
     } else if (kind == AMQP_REQUEST_DELETE) {
         request->deletion.if_unused = flag_read(r);
         request->deletion.if_empty = flag_read(r);
+    } else if (kind == AMQP_REQUEST_DECLARE) {
+        request->declare.needs_no_count = request->consumer != 0;
     }
 }
 

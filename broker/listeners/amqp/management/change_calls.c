@@ -30,7 +30,8 @@ static void on_topology_change_done(struct amqp_change *change) {
         amqp_call_refuse_error(call, &change->error);
     else if (changing->action == AMQP_DECLARE_QUEUE)
         amqp_call_ask_queue(call, change->queue,
-                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE});
+                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE,
+                                                        .declare.needs_no_count = true});
     amqp_call_arrive(call);
 }
 

@@ -210,7 +210,8 @@ static void on_topic_checked(struct broker_partitions_query *query, rt_err err) 
     const struct slot *slot = rt_container_of(query, struct slot, topic_check);
     if (err != RT_ENOTFOUND || slot->queue->terms.pulsar_topic.size)
         amqp_call_ask_queue(slot->call, slot->queue,
-                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE});
+                            (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE,
+                                                        .declare.needs_no_count = true});
     rt_free(slot->queue);
     amqp_call_arrive(slot->call);
 }

@@ -9,14 +9,13 @@ enum { DEAD_LETTERS_TIMEOUT_MS = 5000 };
 struct waiter {
     struct rt_list link;
     struct amqp_asker asker;
-    uint32_t messages;
     bool is_cancel;  // It has succeeded even if the deletion fails.
-    bool lacks_count;
 };
 
 struct amqp_deletion {
     struct amqp_queue *queue;
     struct rt_list waiters;
+    uint32_t messages;
     uint64_t dead_total, deadline_ns;
     struct amqp_change change;
     struct amqp_backlog_op noting;
@@ -25,14 +24,11 @@ struct amqp_deletion {
 };
 
 static void deletion_finish(struct amqp_queue *queue, enum amqp_queue_result result) {
-    static const struct amqp_queue_stats uncounted = {.is_counting = true};
     struct amqp_deletion *deletion = queue->deletion;
     rt_list_each_safe (node, &deletion->waiters) {
         struct waiter *waiter = rt_container_of(node, struct waiter, link);
-        const struct amqp_queue_event answer = {.result =
-                                                    waiter->is_cancel ? AMQP_QUEUE_OK : result,
-                                                .messages = waiter->messages,
-                                                .stats = waiter->lacks_count ? &uncounted : NULL};
+        const struct amqp_queue_event answer = {
+            .result = waiter->is_cancel ? AMQP_QUEUE_OK : result, .messages = deletion->messages};
         if (result == AMQP_QUEUE_MOVED) waiter->asker.serial = 0;
         amqp_asker_answer_with(waiter->asker, answer);
         rt_free(waiter);
@@ -71,9 +67,9 @@ static void deletion_begin(struct amqp_queue *queue) {
     rt_list_init(&deletion->waiters);
 }
 
-static void deletion_add_waiter(struct amqp_queue *queue, struct waiter draft) {
+static void deletion_add_waiter(struct amqp_queue *queue, struct amqp_asker asker, bool is_cancel) {
     struct waiter *waiter = rt_alloc(sizeof(*waiter));
-    *waiter = draft;
+    *waiter = (struct waiter){.asker = asker, .is_cancel = is_cancel};
     deletion_begin(queue);
     rt_list_push_back(&queue->deletion->waiters, &waiter->link);
 }
@@ -113,14 +109,11 @@ static void on_deletion_recorded(struct amqp_backlog_op *op, rt_err err) {
 }
 
 // `if_empty` cannot block producers of other protocols, since they do not pass through the queue.
-void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty,
-                           bool has_count) {
-    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
-    deletion_add_waiter(
-        queue, (struct waiter){.asker = asker,
-                               .messages = amqp_count_for_client(amqp_ready_to_show(&counts)),
-                               .lacks_count = !has_count});
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
+    deletion_add_waiter(queue, asker, false);
     struct amqp_deletion *deletion = queue->deletion;
+    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    deletion->messages = amqp_count_for_client(amqp_ready_to_show(&counts));
     deletion->is_requested = true;
     if (!if_empty || deletion->if_empty) return;
     deletion->if_empty = true;
@@ -136,7 +129,7 @@ bool amqp_deletion_bars_publishes(const struct amqp_queue *queue) {
 
 void amqp_deletion_follow_cancel(struct amqp_queue *queue, struct amqp_asker asker) {
     if (queue_is_abandoned(queue) && is_deletion_due_in_all_regions(queue, true))
-        deletion_add_waiter(queue, (struct waiter){.asker = asker, .is_cancel = true});
+        deletion_add_waiter(queue, asker, true);
     else
         amqp_asker_answer(asker, AMQP_QUEUE_OK);
 }

@@ -7,8 +7,7 @@
 #include "broker/listeners/amqp/queue/queue.h"
 
 // Begins the deletion unless it is under way. `asker` gets its reply when the deletion ends.
-void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty,
-                           bool has_count);
+void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty);
 // Whether publishes have to wait because an if-empty deletion is under way.
 bool amqp_deletion_bars_publishes(const struct amqp_queue *queue);
 // Answers a CANCEL or CLOSE, after the auto-delete that it may cause.

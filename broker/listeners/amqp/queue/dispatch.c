@@ -133,13 +133,6 @@ static struct amqp_queue_consumer *get_consumer_find(const struct amqp_inquiry *
     return is_open ? consumer : NULL;
 }
 
-static void get_close_unserved(const struct amqp_inquiry *get) {
-    struct amqp_queue_consumer *consumer = get_consumer_find(get);
-    if (!consumer) return;
-    consumer->open_gets--;
-    amqp_queue_consumer_review(consumer);
-}
-
 // Serves a get. `head` is NULL if the queue is empty. The get's link may have broken.
 static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
                       const struct amqp_head *head) {
@@ -148,16 +141,11 @@ static void get_serve(struct amqp_queue *queue, struct amqp_inquiry *get,
         head_deliver(queue, head, consumer, get);
         return amqp_inquiry_forget(get);
     }
-    get_close_unserved(get);
+    if (consumer) {
+        consumer->open_gets--;
+        amqp_queue_consumer_review(consumer);
+    }
     amqp_inquiry_answer(get, (struct amqp_queue_event){.result = AMQP_QUEUE_EMPTY});
-}
-
-// The answer to a get has the number of remaining messages, so it waits for the count.
-static enum step get_await_count(struct amqp_queue *queue, struct amqp_inquiry *get) {
-    if (!amqp_queue_is_due_or_arm(queue, get->give_up_ns)) return STEP_READING;
-    get_close_unserved(get);
-    amqp_inquiry_give_up(get);
-    return STEP_DONE;
 }
 
 static bool may_keep_head(const struct amqp_queue *queue, const struct amqp_head *head) {
@@ -214,12 +202,12 @@ static enum step dispatch_step(struct amqp_queue *queue, uint64_t now_ms) {
         return head_dead_letter(queue, &head, AMQP_DEATH_MAXLEN);
     if (!is_wanted) return head_leave_queued(queue, &head, now_ms);
 
-    if (get && !amqp_inquiry_has_count(get)) {
-        const enum step step = get_await_count(queue, get);
-        if (step == STEP_DONE || !queue->consumers.with_room) return step;
+    if (get && amqp_inquiry_awaits_count(get)) {
+        if (!queue->consumers.with_room) return STEP_READING;
         get = NULL;
     }
-    if (may_overflow && amqp_queue_awaits_count(queue)) return STEP_READING;
+    if (may_overflow && amqp_queue_awaits_count(queue) && !amqp_queue_counts(queue).is_estimate)
+        return STEP_READING;
     if (!head.message || !amqp_head_may_take(queue, &head)) return STEP_READING;
     if (get && (!queue->consumers.with_room || get->deadline_ns <= amqp_queue_now_ns(queue)))
         get_serve(queue, get, &head);

@@ -1,14 +1,21 @@
 #include "broker/listeners/amqp/queue/inquiries.h"
 
-#include "broker/listeners/amqp/core/names.h"
 #include "broker/listeners/amqp/link/links.h"
 #include "broker/listeners/amqp/queue/consumers.h"
 #include "broker/listeners/amqp/queue/dead_letters.h"
 #include "broker/listeners/amqp/queue/deletion.h"
 
 enum { TIMEOUT_MS = 1000 };
-// A request must not begin after its link has timed it out: a purge would remove later publishes.
+// A purge must not begin after its link has timed it out: it would remove later publishes.
 enum { GIVE_UP_MS = AMQP_LINK_TIMEOUT_MS - 4 * TIMEOUT_MS };
+// The backlog ends a wait for its count sooner, unless producers keep outrunning the counter.
+enum { COUNT_TIMEOUT_MS = 15000 };
+
+// Statistics can say that they lack the count, so they wait only briefly.
+static uint64_t count_timeout_ns(const struct amqp_queue_request *request) {
+    if (request->kind == AMQP_REQUEST_DECLARE && request->declare.needs_no_count) return 0;
+    return (request->kind == AMQP_REQUEST_STATS ? TIMEOUT_MS : COUNT_TIMEOUT_MS) * RT_NS_PER_MS;
+}
 
 void amqp_inquiry_add(struct amqp_attachment *attachment,
                       const struct amqp_queue_request *request) {
@@ -19,6 +26,7 @@ void amqp_inquiry_add(struct amqp_attachment *attachment,
                                      .asker = amqp_asker_of(attachment, request->serial),
                                      .request = *request,
                                      .deadline_ns = now_ns + TIMEOUT_MS * RT_NS_PER_MS,
+                                     .count_deadline_ns = now_ns + count_timeout_ns(request),
                                      .give_up_ns = now_ns + GIVE_UP_MS * RT_NS_PER_MS,
                                      .end = amqp_queue_counts(queue).end,
                                      .dead_total = queue->taken.unsent_total};
@@ -39,18 +47,15 @@ void amqp_inquiry_forget(struct amqp_inquiry *inquiry) {
     rt_free(inquiry);
 }
 
-void amqp_inquiry_give_up(struct amqp_inquiry *inquiry) {
-    const struct amqp_queue *queue = inquiry->queue;
-    if (rt_log_allows(&queue->server->queues->log_limit, "amqp"))
-        rt_log_warn("amqp", "a request failed while a queue counts its messages topic=%.*s",
-                    AMQP_TEXT(queue->definition->topic));
-    amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_FAILED});
-}
-
-bool amqp_inquiry_has_count(const struct amqp_inquiry *inquiry) {
+static bool inquiry_has_count(const struct amqp_inquiry *inquiry) {
     struct amqp_backlog *backlog = inquiry->queue->backlog;
     if (!backlog->kind->has_counted) return !backlog->kind->counts(backlog).is_recounting;
     return backlog->kind->has_counted(backlog, inquiry->end);
+}
+
+bool amqp_inquiry_awaits_count(const struct amqp_inquiry *inquiry) {
+    return !inquiry_has_count(inquiry) &&
+           !amqp_queue_is_due_or_arm(inquiry->queue, inquiry->count_deadline_ns);
 }
 
 struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
@@ -59,7 +64,7 @@ struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
     stats.is_counting = counts.is_recounting;
     stats.is_estimate = counts.is_estimate;
     stats.ready = amqp_ready_to_show(&counts);
-    stats.ready_bytes = counts.ready_bytes;
+    stats.ready_bytes = counts.ready_bytes + counts.missing_bytes;
     stats.delayed = counts.delayed;
     stats.unacked = queue->taken.held;
     stats.unacked_bytes = queue->taken.held_bytes;
@@ -125,7 +130,7 @@ static void delete_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     if (if_unused && queue->consumers.count)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_IN_USE});
     amqp_deletion_request(queue, amqp_asker_of(inquiry->asker.attachment, inquiry->asker.serial),
-                          if_empty, amqp_inquiry_has_count(inquiry));
+                          if_empty);
     amqp_inquiry_forget(inquiry);
 }
 
@@ -136,26 +141,17 @@ static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     if (is_declare && queue->deletion) return;
     if (is_declare) amqp_deletion_follow_declare(queue);
     struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
-    stats.is_counting |= !amqp_inquiry_has_count(inquiry);
+    stats.is_counting |= !inquiry_has_count(inquiry);
     amqp_inquiry_answer(inquiry,
                         (struct amqp_queue_event){.messages = amqp_count_for_client(stats.ready),
                                                   .consumers = queue->consumers.count,
                                                   .stats = is_declare ? NULL : &stats});
 }
 
-// Statistics can say that they lack the count, so they wait only briefly. A queue that cannot be
-// counted can still be deleted.
-static void uncounted_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
-    const struct amqp_queue_request *request = &inquiry->request;
-    if (request->kind == AMQP_REQUEST_STATS) {
-        if (amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns)) counts_serve(queue, inquiry);
-    } else if (!amqp_queue_is_due_or_arm(queue, inquiry->give_up_ns)) {
-        inquiry->deadline_ns = amqp_queue_now_ns(queue) + TIMEOUT_MS * RT_NS_PER_MS;
-    } else if (request->kind == AMQP_REQUEST_DELETE && !request->deletion.if_empty) {
-        delete_serve(queue, inquiry);
-    } else {
-        amqp_inquiry_give_up(inquiry);
-    }
+// The wait for a calm queue follows the wait for the count.
+static void calm_deadline_postpone(struct amqp_inquiry *inquiry) {
+    const uint64_t end_ns = amqp_queue_now_ns(inquiry->queue) + TIMEOUT_MS * RT_NS_PER_MS;
+    if (end_ns <= inquiry->count_deadline_ns) inquiry->deadline_ns = end_ns;
 }
 
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
@@ -168,8 +164,8 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)
             flush_serve(queue, inquiry);
-        else if (!amqp_inquiry_has_count(inquiry))
-            uncounted_serve(queue, inquiry);
+        else if (amqp_inquiry_awaits_count(inquiry))
+            calm_deadline_postpone(inquiry);
         else if (!is_calm && !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
             continue;
         else if (kind == AMQP_REQUEST_PURGE)

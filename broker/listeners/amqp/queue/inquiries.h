@@ -2,7 +2,7 @@
 // STATS. RabbitMQ delivers, expires and drops messages before it handles the next request. In
 // Geminga that may need reads, so such a request waits, for a limited time, until the queue is calm
 // (dispatch.h). A request whose answer has a count also waits until the messages that were stored
-// before it are counted, and fails if that takes too long.
+// before it are counted, and gets an estimate if that takes too long.
 #ifndef GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_INQUIRIES_H
 #define GEMINGA_BROKER_LISTENERS_AMQP_QUEUE_INQUIRIES_H
 
@@ -14,7 +14,7 @@ struct amqp_inquiry {
     struct amqp_asker asker;
     struct amqp_queue_request request;
     uint64_t deadline_ns;  // of the wait for a calm queue
-    uint64_t give_up_ns;
+    uint64_t count_deadline_ns, give_up_ns;
     uint64_t end;         // of the backlog's counts at the request
     uint64_t dead_total;  // of the queue at the request
     uint64_t purged;      // requeued messages
@@ -23,12 +23,11 @@ struct amqp_inquiry {
 
 // Queues an inquiry. A GET is served by dispatch.c.
 void amqp_inquiry_add(struct amqp_attachment *attachment, const struct amqp_queue_request *request);
-// These three free the inquiry.
+// These two free the inquiry.
 void amqp_inquiry_answer(struct amqp_inquiry *inquiry, struct amqp_queue_event answer);
 void amqp_inquiry_forget(struct amqp_inquiry *inquiry);
-void amqp_inquiry_give_up(struct amqp_inquiry *inquiry);  // fails it, since the count is missing
-// If this returns false, the queue is woken when the count is complete.
-bool amqp_inquiry_has_count(const struct amqp_inquiry *inquiry);
+// If this returns true, the queue is woken when the wait is over.
+bool amqp_inquiry_awaits_count(const struct amqp_inquiry *inquiry);
 
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm);
 void amqp_inquiries_fini(struct amqp_queue *queue);

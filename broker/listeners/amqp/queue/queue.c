@@ -53,7 +53,8 @@ struct amqp_backlog_counts amqp_queue_counts(const struct amqp_queue *queue) {
 }
 
 uint64_t amqp_ready_to_show(const struct amqp_backlog_counts *counts) {
-    return counts->ready ? counts->ready : counts->is_estimate && counts->may_have_more;
+    const uint64_t ready = counts->ready + (uint64_t)counts->correction;
+    return ready ? ready : counts->is_estimate && counts->may_have_more;
 }
 
 bool amqp_queue_awaits_count(const struct amqp_queue *queue) {

@@ -64,8 +64,7 @@ static void on_queue_answered(void *context, uint64_t cookie,
     struct amqp_channel *channel = context;
     (void)cookie;
     if (channel->answer.result != AMQP_QUEUE_FAILED)
-        channel->answer = (struct amqp_answer){answer->result, answer->messages, answer->consumers,
-                                               answer->stats && answer->stats->is_counting};
+        channel->answer = (struct amqp_answer){answer->result, answer->messages, answer->consumers};
     amqp_channel_resume(channel);
 }
 

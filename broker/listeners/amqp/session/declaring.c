@@ -102,17 +102,26 @@ static void queue_declare_finish(struct amqp_channel *channel,
 
 // `change->queue` is valid only during this call. The first request to the queue also creates its
 // topic.
-static void on_queue_declared(struct amqp_change *change) {
+static void declared_queue_ask(struct amqp_change *change, bool needs_no_count) {
     struct amqp_channel *channel = rt_container_of(change, struct amqp_channel, change);
     const struct amqp_queue_definition *queue = change->error.code ? NULL : change->queue;
     if (queue && queue->is_exclusive) amqp_exclusives_add(channel->conn, queue);
     if (queue && amqp_channel_is_open(channel)) {
         amqp_name_strip(queue->address.name, &channel->use.last_queue);
         queue_request_send(channel, queue,
-                           (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE},
+                           (struct amqp_queue_request){.kind = AMQP_REQUEST_DECLARE,
+                                                       .declare.needs_no_count = needs_no_count},
                            queue_declare_finish);
     }
     amqp_channel_resume(channel);
+}
+
+static void on_queue_declared(struct amqp_change *change) {
+    declared_queue_ask(change, false);
+}
+
+static void on_queue_declared_nowait(struct amqp_change *change) {
+    declared_queue_ask(change, true);
 }
 
 static void reply_queue_declare_finish(struct amqp_channel *channel,
@@ -140,7 +149,9 @@ void amqp_do_queue_declare(struct amqp_channel *channel, const struct proto_amqp
         return amqp_reply_send(conn->server, rt_buf_bytes(&conn->space), method->queue, NULL,
                                amqp_channel_await_answer(channel, reply_queue_declare_finish));
     if (!amqp_confirms_have_arrived(channel, amqp_do_queue_declare)) return;
-    change_start(channel, request, amqp_do_queue_declare, on_queue_declared, queue_declare_finish);
+    change_start(channel, request, amqp_do_queue_declare,
+                 method->nowait ? on_queue_declared_nowait : on_queue_declared,
+                 queue_declare_finish);
 }
 
 // QUEUE.PURGE AND QUEUE.DELETE
@@ -179,11 +190,6 @@ static void queue_delete_finish(struct amqp_channel *channel,
                                  AMQP_NAME_IN(channel, name),
                                  channel->answer.result == AMQP_QUEUE_IN_USE ? "in use"
                                                                              : "not empty");
-    if (channel->answer.lacks_count && !method->nowait)
-        return amqp_channel_fail(channel, PROTO_AMQP_INTERNAL_ERROR,
-                                 "queue " AMQP_NAMED
-                                 " was deleted before its messages were counted",
-                                 AMQP_NAME_IN(channel, name));
     // If another broker has removed the record, this one may not have heard of it yet.
     if (amqp_queue_find(channel->conn->hold.vhost, name))
         return amqp_channel_sync(channel, message_count_reply);

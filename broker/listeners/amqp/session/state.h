@@ -201,7 +201,6 @@ struct amqp_channel {
     struct amqp_answer {
         enum amqp_queue_result result;
         uint32_t messages, consumers;
-        bool lacks_count;  // `messages` is not known
     } answer;
     struct amqp_change change;
     struct amqp_vhost_sync sync;
