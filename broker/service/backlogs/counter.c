@@ -1,6 +1,8 @@
 // Counts ready messages and their bytes. The cursor counts entries, and the message counter
 // corrects that for batches, chunks and delays. It reads only entries that the backlog has not
 // appended itself. Until an entry is counted, it is taken as one message of zero bytes.
+#include <stdlib.h>
+
 #include "broker/features/delayed/delaying.h"
 #include "broker/features/offsets/offsets.h"
 #include "broker/service/backlogs/state.h"
@@ -10,6 +12,7 @@
 #include "runtime/backoff.h"
 
 enum { MEAN_WEIGHT = 8, SIFT_TIERED_BYTES_MAX = 64 << 20, PROGRESS_MS = 10000 };
+enum { WAIT_TIMEOUT_MS = 10000 };  // well below the 20 s for which some clients wait for an answer
 
 // The messages at other consumers of the subscription.
 static uint64_t other_consumers_unacked(const struct broker_backlog *self) {
@@ -61,6 +64,7 @@ static void recount_target_set(struct broker_backlog *self) {
 void backlog_counter_restart(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
     recount_target_set(self);
+    if (counter->counted > counter->recount_end) counter->recount_end = counter->counted;
     if (counter->counted > counter->indexed) counter->indexed = counter->counted;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     acked_taken_messages_withdraw(self);
@@ -110,7 +114,10 @@ void backlog_counter_sync_with_acks(struct broker_backlog *self) {
     counter->is_stale = false;
     acked_taken_messages_withdraw(self);
     if (counter->keeps_weights) {
-        if (!backlog_weighing_revise(self)) counts_discard_and_restart(self);
+        if (!backlog_weighing_revise(self)) {
+            counts_discard_and_restart(self);
+            counter->is_estimating = true;  // each further change may restart the count
+        }
         if (backlog_weights_next_to_read(&counter->weights)) backlog_wake(self);
         return;
     }
@@ -119,10 +126,16 @@ void backlog_counter_sync_with_acks(struct broker_backlog *self) {
     if (counter->keeps_weights) backlog_counter_restart(self);
 }
 
+static bool is_counting_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
+    const struct backlog_counter *counter = &self->counter;
+    return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
+           managed_ledger_reads_tiered(self->topic->log, ordinal);
+}
+
 // Returns whether a count that may be too high has to be redone. Only a limit makes that worth
-// reading the entries again.
-static bool needs_recount(const struct backlog_counter *counter) {
-    return counter->may_be_high && (counter->needs_count || counter->needs_bytes);
+// reading tiered storage.
+static bool needs_recount(const struct broker_backlog *self) {
+    return self->counter.may_be_high && !is_counting_paused_at(self, backlog_acks(self)->done + 1);
 }
 
 // Restarts the count if necessary. A backlog with delayed entries always restarts, since their
@@ -132,8 +145,9 @@ void backlog_counter_begin(struct broker_backlog *self, bool is_current) {
     counter->weights.budget = rt_state_budget(self->loop, self->topic->account);
     (void)external_changes_detect(self);
     recount_target_set(self);
+    counter->recount_end = broker_topic_last_readable(self->topic);
     counter->has_exact_bytes &= is_current;
-    if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(counter) ||
+    if (counter->has_delays || (counter->is_irregular && !is_current) || needs_recount(self) ||
         (counter->needs_bytes && !counter->has_exact_bytes))
         backlog_counter_restart(self);
 }
@@ -142,7 +156,7 @@ void broker_backlog_set_needs(struct broker_backlog *backlog, bool needs_bytes, 
     if (backlog->topic && needs_count != backlog->counter.needs_count) backlog_wake(backlog);
     backlog->counter.needs_bytes = needs_bytes;
     backlog->counter.needs_count = needs_count;
-    if (backlog->topic && needs_recount(&backlog->counter)) backlog_counter_restart(backlog);
+    if (backlog->subscription && needs_recount(backlog)) backlog_counter_restart(backlog);
     if (backlog->topic && !backlog->counter.has_exact_bytes) exact_bytes_invalidate(backlog);
 }
 
@@ -262,14 +276,11 @@ static void on_entries_read(void *context, const struct managed_read *read, rt_e
         else
             err = RT_EAGAIN;
     }
-    if (err) rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
+    if (err) {
+        counter->recount_end = broker_topic_last_readable(self->topic);
+        rt_timer_retry(&counter->pause, RT_RETRY_NORMAL);
+    }
     backlog_mark_changed(self);
-}
-
-static bool is_counting_paused_at(const struct broker_backlog *self, uint64_t ordinal) {
-    const struct backlog_counter *counter = &self->counter;
-    return !counter->needs_bytes && !counter->needs_count && !counter->seeks_urgent &&
-           managed_ledger_reads_tiered(self->topic->log, ordinal);
 }
 
 bool backlog_counter_is_paused(const struct broker_backlog *self) {
@@ -336,6 +347,56 @@ bool broker_backlog_awaits_count(struct broker_backlog *backlog) {
     return true;
 }
 
+static uint64_t first_uncounted(const struct broker_backlog *self) {
+    return broker_acks_next_open(backlog_acks(self), self->counter.counted + 1);
+}
+
+// Whether the counter has yet to read an entry up to `end`.
+static bool has_to_count_up_to(const struct broker_backlog *self, uint64_t end) {
+    if (self->counter.counted >= end) return false;
+    const uint64_t first = first_uncounted(self);
+    return first <= end && first <= broker_topic_last_readable(self->topic) &&
+           !is_counting_paused_at(self, first);
+}
+
+bool broker_backlog_has_counted(struct broker_backlog *backlog, uint64_t end) {
+    struct backlog_counter *counter = &backlog->counter;
+    if (!backlog->topic) return false;
+    backlog_counter_sync_with_acks(backlog);
+    if (counter->is_estimating || !has_to_count_up_to(backlog, end)) return true;
+    if (!counter->wanted) backlog_wake(backlog);
+    if (!counter->wanted || end < counter->wanted) counter->wanted = end;
+    return false;
+}
+
+static int64_t open_entries_up_to(const struct broker_backlog *self, uint64_t ordinal) {
+    const struct broker_acks *acks = backlog_acks(self);
+    return (int64_t)ordinal - (int64_t)(acks->done + acks->behind);
+}
+
+static void on_wait_timeout(struct rt_timer *timer) {
+    struct broker_backlog *self =
+        rt_container_of(timer, struct broker_backlog, counter.wait_timeout);
+    self->counter.is_estimating = true;
+    backlog_mark_changed(self);
+}
+
+// A count can take minutes, and never ends at an unreadable entry. So the time for which it holds
+// clients up is limited for the backlog as a whole, not for each request.
+static void wait_review(struct broker_backlog *self) {
+    struct backlog_counter *counter = &self->counter;
+    const bool is_partial = has_to_count_up_to(self, counter->recount_end);
+    if (!is_partial)
+        counter->former =
+            (struct backlog_total){open_entries_up_to(self, counter->counted), counter->surplus};
+    if (!is_partial && !counter->wanted && !is_count_behind(self)) {
+        counter->is_estimating = false;
+        rt_timer_cancel(&counter->wait_timeout);
+    } else if (!counter->is_estimating && !rt_timer_is_armed(&counter->wait_timeout)) {
+        rt_timer_after(&counter->wait_timeout, WAIT_TIMEOUT_MS * RT_NS_PER_MS);
+    }
+}
+
 // An awaited count reads even without free memory, which the waiting publishes may have used up.
 void backlog_counter_advance(struct broker_backlog *self) {
     struct backlog_counter *counter = &self->counter;
@@ -345,7 +406,7 @@ void backlog_counter_advance(struct broker_backlog *self) {
                     !counter->has_delays;
     if ((!is_blank || counter->may_be_high) && backlog_acks(self)->done >= counter->counted)
         backlog_counter_restart(self);
-    counter->counted = broker_acks_next_open(backlog_acks(self), counter->counted + 1) - 1;
+    counter->counted = first_uncounted(self) - 1;
     if (counter->counted > counter->sifted) counter->sifted = counter->counted;
     counter->sifted = broker_acks_next_open(backlog_acks(self), counter->sifted + 1) - 1;
     if ((counter->is_awaited || counter->is_overdue) && !is_count_behind(self)) {
@@ -353,9 +414,15 @@ void backlog_counter_advance(struct broker_backlog *self) {
         rt_timer_cancel(&counter->progress);
         self->has_changed = true;
     }
+    if (counter->wanted && !has_to_count_up_to(self, counter->wanted)) {
+        counter->wanted = 0;
+        self->has_changed = true;
+    }
+    wait_review(self);
     if (counter->is_reading || self->purges || rt_timer_is_armed(&counter->pause)) return;
     const uint64_t passed = read_start_choose(self, last);
-    if (passed >= last || (!counter->is_awaited && !backlog_may_read(self))) return;
+    if (passed >= last || (!counter->is_awaited && !counter->wanted && !backlog_may_read(self)))
+        return;
     counter->is_reading = true;
     backlog_read(self, passed + 1, last, on_entries_read, self);
 }
@@ -367,6 +434,7 @@ static void on_pause_over(struct rt_timer *timer) {
 void backlog_counter_init(struct broker_backlog *self) {
     rt_timer_init(&self->counter.pause, self->loop, on_pause_over, "backlog.count");
     rt_timer_init(&self->counter.progress, self->loop, on_progress_check_due, "backlog.progress");
+    rt_timer_init(&self->counter.wait_timeout, self->loop, on_wait_timeout, "backlog.wait");
 }
 
 // THE RESULT
@@ -406,26 +474,54 @@ static bool has_unread_entries(const struct broker_backlog *self, uint64_t last)
            broker_acks_next_open(backlog_acks(self), subscription->next) <= last;
 }
 
+// Returns the surplus of the last complete count, less an average share for each entry by which the
+// backlog has shrunk since. The count under way applies once it has found more.
+static int64_t surplus_estimate(const struct broker_backlog *self, uint64_t last) {
+    const struct backlog_total former = self->counter.former;
+    const int64_t open = open_entries_up_to(self, last);
+    int64_t surplus = former.surplus;
+    if (open <= 0) return self->counter.surplus;
+    if (open < former.entries)
+        surplus = (int64_t)((double)surplus * (double)open / (double)former.entries);
+    return llabs(surplus) > llabs(self->counter.surplus) ? surplus : self->counter.surplus;
+}
+
+// `ready` is the partial count, which may be negative.
+static void estimate_add(const struct broker_backlog *self, int64_t ready,
+                         struct broker_backlog_counts *counts) {
+    const struct backlog_counter *counter = &self->counter;
+    int64_t estimate = ready - counter->surplus + surplus_estimate(self, counts->end);
+    if (estimate <= 0) estimate = ready > 0;
+    counts->correction = estimate - (int64_t)counts->ready;
+    const uint64_t bytes = (uint64_t)estimate * counter->mean_size;
+    if (bytes > counts->ready_bytes) counts->missing_bytes = bytes - counts->ready_bytes;
+}
+
 struct broker_backlog_counts broker_backlog_counts(struct broker_backlog *backlog) {
     const struct backlog_counter *counter = &backlog->counter;
-    if (!backlog->topic) return (struct broker_backlog_counts){0};
+    if (!backlog->topic) return (struct broker_backlog_counts){.is_recounting = true};
     if (backlog_is_stream(backlog)) return stream_counts(backlog);
     backlog_counter_sync_with_acks(backlog);
     const struct broker_acks *acks = backlog_acks(backlog);
     uint64_t last = broker_topic_last_readable(backlog->topic);
     struct broker_backlog_counts counts = {.delayed = broker_delaying_count(backlog->topic),
-                                           .withdrawals = backlog->taken.withdrawals};
+                                           .withdrawals = backlog->taken.withdrawals,
+                                           .end = last};
+    counts.is_recounting =
+        !counter->is_estimating && has_to_count_up_to(backlog, counter->recount_end);
+    counts.is_estimate = counter->is_estimating || counter->may_be_high ||
+                         (counter->counted < last && backlog_counter_is_paused(backlog));
     counts.has_withheld = may_have_uncounted_messages(backlog, last);
     uint64_t others = acks->done + acks->behind + backlog->taken.count +
                       other_consumers_unacked(backlog) + counts.delayed;
     int64_t ready = (int64_t)last - (int64_t)others + counter->surplus;
     counts.may_have_more =
         ready <= 0 && may_count_too_few(backlog, last) && has_unread_entries(backlog, last);
-    if (ready <= 0) return counts;
     bool is_known = counter->needs_bytes || (counter->has_exact_bytes && counter->counted >= last);
-    counts.ready = (uint64_t)ready;
+    counts.ready = ready > 0 ? (uint64_t)ready : 0;
     uint64_t uncounted = last > counter->counted ? last - counter->counted : 0;
     counts.unsure = uncounted < counts.ready ? uncounted : counts.ready;
-    counts.ready_bytes = is_known ? counter->bytes : counts.ready * counter->mean_size;
+    counts.ready_bytes = is_known && ready > 0 ? counter->bytes : counts.ready * counter->mean_size;
+    if (counter->is_estimating && counter->counted < last) estimate_add(backlog, ready, &counts);
     return counts;
 }

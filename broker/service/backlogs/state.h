@@ -48,7 +48,13 @@ struct backlog_counter {
     uint64_t owed;       // the counts may be too low until it has reached this ordinal
     bool is_overdue;     // the awaited count has stalled, and is not awaited until it is complete
     int64_t furthest;    // the most entries from the cursor on that `progress` has found counted
-    struct rt_timer progress;
+    uint64_t recount_end;  // the counts are partial until it has reached this ordinal
+    uint64_t wanted;       // a request waits until it has reached this ordinal; 0: none does
+    bool is_estimating;    // nobody waits for the count; the counts are an estimate until it ends
+    struct rt_timer progress, wait_timeout;
+    struct backlog_total {
+        int64_t entries, surplus;
+    } former;  // the last complete count, or that of the checkpoint
     struct backlog_weights weights;
     struct backlog_chain *chains;  // the messages of which it has counted only some chunks
     struct backlog_withdrawals known;

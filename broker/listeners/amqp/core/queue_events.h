@@ -114,6 +114,9 @@ struct amqp_queue_request {
         struct {
             bool if_unused, if_empty;
         } deletion;
+        struct {
+            bool needs_no_count;
+        } declare;
     };
 };
 
@@ -142,6 +145,8 @@ struct amqp_queue_stats {
     uint64_t active_consumer;  // the id of the exclusive or single active consumer, or 0
     uint64_t published, refused, delivered, gotten, redelivered, acked;  // totals
     uint64_t rejected, expired, overflowed, exhausted;  // totals, by the reason of death
+    uint64_t is_counting;  // 1: `ready`, `ready_bytes` and `delayed` are partial
+    uint64_t is_estimate;  // 1: they are estimated, as for messages in tiered storage
 };
 
 enum amqp_event_kind {

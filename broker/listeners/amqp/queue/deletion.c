@@ -61,7 +61,6 @@ static void deletion_begin(struct amqp_queue *queue) {
     if (queue->deletion) return;
     struct amqp_deletion *deletion = queue->deletion = RT_NEW(struct amqp_deletion);
     deletion->queue = queue;
-    deletion->messages = amqp_count_for_client(amqp_queue_counts(queue).ready);
     deletion->dead_total = queue->taken.unsent_total;
     deletion->deadline_ns = amqp_queue_now_ns(queue) + DEAD_LETTERS_TIMEOUT_MS * RT_NS_PER_MS;
     deletion->change.done = on_record_removed;
@@ -113,6 +112,8 @@ static void on_deletion_recorded(struct amqp_backlog_op *op, rt_err err) {
 void amqp_deletion_request(struct amqp_queue *queue, struct amqp_asker asker, bool if_empty) {
     deletion_add_waiter(queue, asker, false);
     struct amqp_deletion *deletion = queue->deletion;
+    const struct amqp_backlog_counts counts = amqp_queue_counts(queue);
+    deletion->messages = amqp_count_for_client(amqp_ready_to_show(&counts));
     deletion->is_requested = true;
     if (!if_empty || deletion->if_empty) return;
     deletion->if_empty = true;

@@ -7,7 +7,15 @@
 
 enum { TIMEOUT_MS = 1000 };
 // A purge must not begin after its link has timed it out: it would remove later publishes.
-enum { PURGE_TIMEOUT_MS = AMQP_LINK_TIMEOUT_MS - 5 * TIMEOUT_MS };
+enum { GIVE_UP_MS = AMQP_LINK_TIMEOUT_MS - 4 * TIMEOUT_MS };
+// The backlog ends a wait for its count sooner, unless producers keep outrunning the counter.
+enum { COUNT_TIMEOUT_MS = 15000 };
+
+// Statistics can say that they lack the count, so they wait only briefly.
+static uint64_t count_timeout_ns(const struct amqp_queue_request *request) {
+    if (request->kind == AMQP_REQUEST_DECLARE && request->declare.needs_no_count) return 0;
+    return (request->kind == AMQP_REQUEST_STATS ? TIMEOUT_MS : COUNT_TIMEOUT_MS) * RT_NS_PER_MS;
+}
 
 void amqp_inquiry_add(struct amqp_attachment *attachment,
                       const struct amqp_queue_request *request) {
@@ -18,6 +26,9 @@ void amqp_inquiry_add(struct amqp_attachment *attachment,
                                      .asker = amqp_asker_of(attachment, request->serial),
                                      .request = *request,
                                      .deadline_ns = now_ns + TIMEOUT_MS * RT_NS_PER_MS,
+                                     .count_deadline_ns = now_ns + count_timeout_ns(request),
+                                     .give_up_ns = now_ns + GIVE_UP_MS * RT_NS_PER_MS,
+                                     .end = amqp_queue_counts(queue).end,
                                      .dead_total = queue->taken.unsent_total};
     bool is_get = request->kind == AMQP_REQUEST_GET;
     if (is_get) queue->used_ns = now_ns;
@@ -36,16 +47,29 @@ void amqp_inquiry_forget(struct amqp_inquiry *inquiry) {
     rt_free(inquiry);
 }
 
+static bool inquiry_has_count(const struct amqp_inquiry *inquiry) {
+    struct amqp_backlog *backlog = inquiry->queue->backlog;
+    if (!backlog->kind->has_counted) return !backlog->kind->counts(backlog).is_recounting;
+    return backlog->kind->has_counted(backlog, inquiry->end);
+}
+
+bool amqp_inquiry_awaits_count(const struct amqp_inquiry *inquiry) {
+    return !inquiry_has_count(inquiry) &&
+           !amqp_queue_is_due_or_arm(inquiry->queue, inquiry->count_deadline_ns);
+}
+
 struct amqp_queue_stats amqp_queue_stats_of(const struct amqp_queue *queue) {
     struct amqp_backlog_counts counts = amqp_queue_counts(queue);
     struct amqp_queue_stats stats = queue->totals;
-    stats.ready = counts.ready;
-    stats.ready_bytes = counts.ready_bytes;
+    stats.is_counting = counts.is_recounting;
+    stats.is_estimate = counts.is_estimate;
+    stats.ready = amqp_ready_to_show(&counts);
+    stats.ready_bytes = counts.ready_bytes + counts.missing_bytes;
     stats.delayed = counts.delayed;
     stats.unacked = queue->taken.held;
     stats.unacked_bytes = queue->taken.held_bytes;
     stats.dead_waiting = queue->taken.dead;
-    if (queue->drops_after_read && stats.ready > queue->terms->length_max) {
+    if (queue->drops_after_read && !stats.is_counting && stats.ready > queue->terms->length_max) {
         stats.dead_waiting += stats.ready - queue->terms->length_max;
         stats.ready = queue->terms->length_max;
     }
@@ -79,7 +103,7 @@ static void flush_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) 
 }
 
 static void purge_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry) {
-    if (amqp_queue_now_ns(queue) >= inquiry->deadline_ns + PURGE_TIMEOUT_MS * RT_NS_PER_MS)
+    if (amqp_queue_now_ns(queue) >= inquiry->give_up_ns)
         return amqp_inquiry_answer(inquiry, (struct amqp_queue_event){.result = AMQP_QUEUE_FAILED});
     if (amqp_queue_is_paused(queue)) return;
     rt_list_remove(&inquiry->link);
@@ -116,11 +140,18 @@ static void counts_serve(struct amqp_queue *queue, struct amqp_inquiry *inquiry)
     bool is_declare = inquiry->request.kind == AMQP_REQUEST_DECLARE;
     if (is_declare && queue->deletion) return;
     if (is_declare) amqp_deletion_follow_declare(queue);
-    const struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
+    struct amqp_queue_stats stats = amqp_queue_stats_of(queue);
+    stats.is_counting |= !inquiry_has_count(inquiry);
     amqp_inquiry_answer(inquiry,
                         (struct amqp_queue_event){.messages = amqp_count_for_client(stats.ready),
                                                   .consumers = queue->consumers.count,
                                                   .stats = is_declare ? NULL : &stats});
+}
+
+// The wait for a calm queue follows the wait for the count.
+static void calm_deadline_postpone(struct amqp_inquiry *inquiry) {
+    const uint64_t end_ns = amqp_queue_now_ns(inquiry->queue) + TIMEOUT_MS * RT_NS_PER_MS;
+    if (end_ns <= inquiry->count_deadline_ns) inquiry->deadline_ns = end_ns;
 }
 
 void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
@@ -133,6 +164,8 @@ void amqp_inquiries_serve(struct amqp_queue *queue, bool is_calm) {
             amqp_inquiry_forget(inquiry);
         else if (kind == AMQP_REQUEST_FLUSH)
             flush_serve(queue, inquiry);
+        else if (amqp_inquiry_awaits_count(inquiry))
+            calm_deadline_postpone(inquiry);
         else if (!is_calm && !amqp_queue_is_due_or_arm(queue, inquiry->deadline_ns))
             continue;
         else if (kind == AMQP_REQUEST_PURGE)
