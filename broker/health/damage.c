@@ -5,9 +5,10 @@
 
 static const struct kind {
     const char *name, *finding, *title;
-} kinds[] = {{"lost", "dataLost", "Data is lost"},
-             {"found", "dataDamaged", "A replica is damaged"},
-             {"repaired", "dataRepaired", "Damage was repaired"}};
+    bool is_by_server;  // the remedy is the server's disk, so only its latest report is shown
+} kinds[] = {{"lost", "dataLost", "Data is lost", false},
+             {"found", "dataDamaged", "A replica is damaged", true},
+             {"repaired", "dataRepaired", "Damage was repaired", true}};
 
 static void damage_location_print(const json_t *report, struct rt_buf *out) {
     const json_t *ledger = json_object_get(report, "ledger");
@@ -24,16 +25,37 @@ static void damage_location_print(const json_t *report, struct rt_buf *out) {
     if (last) rt_buf_print(out, " to %" JSON_INTEGER_FORMAT, json_integer_value(last));
 }
 
-static json_t *report_add(json_t *problems, const struct kind *kind, const json_t *report) {
-    struct rt_buf title = {0};
-    rt_buf_print(&title, "%s", kind->title);
-    damage_location_print(report, &title);
-    json_t *finding =
-        health_finding_add(problems, kind->finding, "%.*s: %s (%s, %s).", (int)title.size,
-                           (const char *)title.data, health_text_of(report, "text"),
-                           health_text_of(report, "server"), health_text_of(report, "time"));
-    rt_buf_fini(&title);
+static json_t *report_add(json_t *problems, const struct kind *kind, const json_t *report,
+                          size_t count) {
+    struct rt_buf text = {0};
+    rt_buf_print(&text, "%s", kind->title);
+    damage_location_print(report, &text);
+    rt_buf_print(&text, ": %s (%s, %s).", health_text_of(report, "text"),
+                 health_text_of(report, "server"), health_text_of(report, "time"));
+    if (count > 1)
+        rt_buf_print(
+            &text, " This server has %zu such reports; `geminga status --json` lists them.", count);
+    json_t *finding = health_finding_add(problems, kind->finding, "%.*s", (int)text.size,
+                                         (const char *)text.data);
+    rt_buf_fini(&text);
     return finding;
+}
+
+static bool have_same(const json_t *report, const json_t *other, const char *key) {
+    return strcmp(health_text_of(report, key), health_text_of(other, key)) == 0;
+}
+
+// Counts the reports with the kind and server of the one at `index`. Returns 0 unless that one is
+// the latest of them.
+static size_t like_reports_count(const json_t *reports, size_t index) {
+    const json_t *report = json_array_get(reports, index), *other;
+    size_t count = 0, i = 0;
+    json_array_foreach(reports, i, other) {
+        if (!have_same(report, other, "kind") || !have_same(report, other, "server")) continue;
+        if (i > index) return 0;
+        count++;
+    }
+    return count;
 }
 
 void health_damage_check(const struct health_facts *facts, json_t *problems) {
@@ -42,8 +64,9 @@ void health_damage_check(const struct health_facts *facts, json_t *problems) {
     for (const struct kind *kind = kinds; kind < kinds + sizeof(kinds) / sizeof(*kinds); kind++) {
         for (size_t i = 0; i < json_array_size(reports); i++) {
             const json_t *report = json_array_get(reports, i);
-            if (strcmp(health_text_of(report, "kind"), kind->name) == 0)
-                last = report_add(problems, kind, report);
+            if (strcmp(health_text_of(report, "kind"), kind->name) != 0) continue;
+            const size_t count = kind->is_by_server ? like_reports_count(reports, i) : 1;
+            if (count) last = report_add(problems, kind, report, count);
         }
     }
     if (health_number_of(facts->damage, "omitted") > 0)

@@ -219,8 +219,12 @@ static void topic_print(const json_t *topic, struct rt_buf *out) {
     status_number_print(health_number_of(topic, "msgRateIn"), out);
     rt_buf_print(out, "/s  out ");
     status_number_print(health_number_of(topic, "msgRateOut"), out);
-    rt_buf_print(out, "/s  backlog ");
-    status_number_print(health_number_of(topic, "msgBacklog"), out);
+    rt_buf_print(out, "/s");
+    // It counts only subscriptions, so a 0 would be false of a topic whose queue or group lags.
+    if (health_number_of(topic, "msgBacklog") > 0) {
+        rt_buf_print(out, "  backlog ");
+        status_number_print(health_number_of(topic, "msgBacklog"), out);
+    }
     rt_buf_print(out, "\n");
 }
 

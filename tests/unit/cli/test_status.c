@@ -306,3 +306,42 @@ Test(cli_status, a_tenant_that_waits_for_memory_is_named_and_is_no_problem) {
     rt_buf_fini(&out);
     health_facts_fini(&facts);
 }
+
+Test(cli_status, a_server_has_one_finding_for_its_repairs_and_one_for_each_loss) {
+    struct health_facts facts = healthy();
+    struct rt_buf out = {0};
+    const char *text =
+        problems(&facts.damage, &facts,
+                 "{\"reports\":[{\"kind\":\"repaired\",\"server\":\"k1\",\"ledger\":1},"
+                 "{\"kind\":\"lost\",\"server\":\"k1\",\"ledger\":2},"
+                 "{\"kind\":\"repaired\",\"server\":\"k2\",\"ledger\":3},"
+                 "{\"kind\":\"found\",\"server\":\"k1\",\"ledger\":4},"
+                 "{\"kind\":\"repaired\",\"server\":\"k1\",\"ledger\":5},"
+                 "{\"kind\":\"lost\",\"server\":\"k1\",\"ledger\":6},"
+                 "{\"kind\":\"repaired\",\"server\":\"k1\",\"ledger\":7}]}",
+                 &out);
+    static const char *const lines[] = {
+        "1. Data is lost in ledger 2:",         "2. Data is lost in ledger 6:",
+        "3. A replica is damaged in ledger 4:", "4. Damage was repaired in ledger 3:",
+        "5. Damage was repaired in ledger 7:",  "(k1, ?). This server has 3 such reports"};
+    for (size_t i = 0; i < sizeof(lines) / sizeof(lines[0]); i++)
+        cr_expect(strstr(text, lines[i]), "%s is not in %s", lines[i], text);
+    cr_expect(!strstr(text, "  6. ") && !strstr(text, "has 1 such"), "%s", text);
+    rt_buf_fini(&out);
+    health_facts_fini(&facts);
+}
+
+// The backlog is that of subscriptions, which says nothing about a topic's queue or groups.
+Test(cli_status, a_busy_topic_shows_no_backlog_of_zero) {
+    struct health_facts facts = healthy();
+    struct rt_buf out = {0};
+    facts.busiest = json_of(
+        "[{\"topic\":\"amqp.jobs\",\"msgRateIn\":4,\"msgBacklog\":0},"
+        "{\"topic\":\"orders\",\"msgRateIn\":2,\"msgBacklog\":7}]");
+    status_topics_print(&facts, &out);
+    rt_buf_append(&out, RT_BYTES("", 1));
+    const char *text = (const char *)out.data;
+    cr_expect(strstr(text, "in 4/s  out 0/s\n") && strstr(text, "backlog 7\n"), "%s", text);
+    rt_buf_fini(&out);
+    health_facts_fini(&facts);
+}
