@@ -12,6 +12,8 @@ void health_why_command_add(json_t *finding, const char *topic, const char *subs
 
 // Appends the finding of a cluster that serves no clients. `state` is that of GET /health.
 void health_standby_add(json_t *problems, const char *url, const char *state);
+// The same for a standby whose metrics are known. `cut_age_s` is infinite if it has no cut.
+void health_follower_add(json_t *problems, const char *url, bool has_problem, double cut_age_s);
 
 // Gives each finding its entry in the run book, by its kind.
 void health_findings_describe(struct health_findings *findings);
@@ -38,7 +40,8 @@ void health_damage_check(const struct health_facts *facts, json_t *problems);   
 void health_custody_check(const struct health_facts *facts, json_t *problems);     // custody.c
 void health_protection_check(const struct health_facts *facts, json_t *problems);  // protection.c
 
-void health_memory_check(const struct health_facts *facts, json_t *notes);  // memory.c
+void health_memory_check(const struct health_facts *facts, json_t *notes);    // memory.c
+void health_deletion_check(const struct health_facts *facts, json_t *notes);  // protection.c
 // records.c
 void health_records_check(const struct health_facts *facts, struct health_findings *findings);
 // groups.c

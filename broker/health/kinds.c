@@ -1,4 +1,5 @@
 // The kinds of findings: their entries in the run book, and their metric.
+#include <math.h>
 #include <string.h>
 
 #include "broker/health/findings.h"
@@ -93,6 +94,13 @@ static size_t index_of(const char *name) {
     return 0;
 }
 
+static void kind_describe(json_t *finding, const struct kind *kind) {
+    json_object_set_new(finding, "entry", json_string(kind->entry));
+    json_object_set_new(finding, "runbook", json_sprintf("docs/run-book.md#%s", kind->section));
+    if (strcmp(kind->severity, "unknown") == 0)
+        json_object_set_new(finding, "isUnknown", json_true());
+}
+
 // A note of an unlisted kind has no alert, and so no entry.
 static void runbook_links_add(json_t *list, bool are_notes) {
     json_t *finding;
@@ -100,10 +108,7 @@ static void runbook_links_add(json_t *list, bool are_notes) {
     json_array_foreach(list, i, finding) {
         const struct kind *kind = &kinds[index_of(health_text_of(finding, "kind"))];
         if (json_object_get(finding, "entry") || (are_notes && kind == kinds)) continue;
-        json_object_set_new(finding, "entry", json_string(kind->entry));
-        json_object_set_new(finding, "runbook", json_sprintf("docs/run-book.md#%s", kind->section));
-        if (strcmp(kind->severity, "unknown") == 0)
-            json_object_set_new(finding, "isUnknown", json_true());
+        kind_describe(finding, kind);
     }
 }
 
@@ -119,6 +124,31 @@ void health_standby_add(json_t *problems, const char *url, const char *state) {
     if (!entry) return;
     json_object_set_new(finding, "entry", json_string(entry));
     json_object_set_new(finding, "runbook", json_string("docs/run-book.md#" COPIES));
+}
+
+void health_follower_add(json_t *problems, const char *url, bool has_problem, double cut_age_s) {
+    struct rt_buf cut = {0};
+    rt_buf_print(&cut,
+                 isfinite(cut_age_s) ? "Its last complete cut is " : "It has no complete cut");
+    if (isfinite(cut_age_s)) {
+        health_time_print(cut_age_s, &cut);
+        rt_buf_print(&cut, " old");
+    }
+    if (has_problem) {
+        health_finding_add(
+            problems, "standbyProblem",
+            "The standby at %s does not protect its primary, which may be lost or "
+            "cut off. %.*s. `geminga region status --standby-key-file FILE` says why.",
+            url, (int)cut.size, (const char *)cut.data);
+    } else {
+        json_t *finding = health_finding_add(
+            problems, "standby",
+            "The cluster at %s is a standby, and follows its primary. %.*s. A standby answers no "
+            "other checks; ask the primary.",
+            url, (int)cut.size, (const char *)cut.data);
+        kind_describe(finding, &kinds[index_of("notAsked")]);
+    }
+    rt_buf_fini(&cut);
 }
 
 void health_findings_describe(struct health_findings *findings) {

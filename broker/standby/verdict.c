@@ -46,9 +46,13 @@ static const char *cut_problem(const json_t *status, bool is_spent) {
 void standby_verdict_add(json_t *status) {
     if (standby_status_has_role(status, "unpaired")) return;
     const bool is_spent = is_cut_used_by_promotion(status);
-    const char *problem = role_problem(status);
-    if (!problem && !*rt_json_text_of(status, "problem")) problem = cut_problem(status, is_spent);
-    if (problem) json_object_set_new(status, "problem", json_string(problem));
+    const char *problem = role_problem(status), *own = rt_json_text_of(status, "problem");
+    if (!problem && !*own) problem = cut_problem(status, is_spent);
+    if (problem)
+        json_object_set_new(status, "problem", json_string(problem));
+    else if (is_spent)
+        json_object_set_new(status, "problem",
+                            json_sprintf("%s (%s)", cut_problem(status, is_spent), own));
     if (is_spent) json_object_set_new(status, "cut", json_null());
     const json_t *partner = json_object_get(status, "partner");
     if (is_spent || !json_is_object(partner) ||

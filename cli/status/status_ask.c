@@ -1,5 +1,6 @@
 #include "cli/status/status_ask.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "broker/health/findings.h"
@@ -117,14 +118,42 @@ static json_t *report_refetch_from_best(struct admin_session *session, json_t *r
 
 // WHAT NO BROKER CAN TELL
 
+// Finds a gauge in a page of metrics. `start` is a line break, its name and an opening brace.
+static bool gauge_read(const char *page, const char *start, double *value) {
+    const char *line = strstr(page, start), *labels_end = line ? strstr(line, "} ") : NULL;
+    if (labels_end) *value = strtod(labels_end + 2, NULL);
+    return labels_end != NULL;
+}
+
+// A standby tells without its key only the metrics of the pair, and only its leading broker has
+// them. Returns false if that broker is at none of the addresses.
+static bool follower_report(struct admin_session *session, json_t *problems) {
+    struct rt_arena arena = {0};
+    double has_problem = 0, cut_age_s = 0;
+    bool is_known = false;
+    const unsigned first = session->first_host;
+    for (unsigned i = first; !is_known && i < session->host_count; i++) {
+        session->first_host = i;
+        if (!admin_ask(session, "GET", "/metrics", RT_BYTES("", 0))) break;
+        const char *page = rt_arena_text(&arena, RT_BYTES(session->body, session->body_size));
+        is_known = gauge_read(page, "\ngeminga_standby_problem{", &has_problem) &&
+                   gauge_read(page, "\ngeminga_standby_cut_age_seconds{", &cut_age_s);
+    }
+    session->first_host = first;
+    if (is_known) health_follower_add(problems, session->access->url, has_problem > 0, cut_age_s);
+    rt_arena_fini(&arena);
+    return is_known;
+}
+
 // A broker of a standby is healthy, and refuses the admin API.
 static void refusal_explain(struct admin_session *session, json_t *problems) {
     const int status = session->status;
     json_t *health = status == 503 ? admin_get(session, "/health", false) : NULL;
     const char *state = rt_json_text_of(health, "status"), *url = session->access->url;
-    if (*state && strcmp(state, "ok") != 0)
-        health_standby_add(problems, url, state);
-    else
+    if (*state && strcmp(state, "ok") != 0) {
+        if (strcmp(state, "standby") != 0 || !follower_report(session, problems))
+            health_standby_add(problems, url, state);
+    } else {
         health_finding_add(
             problems, "noAnswer", "No broker at %s has given the state of the cluster. %s", url,
             status == 401 || status == 403
@@ -132,6 +161,7 @@ static void refusal_explain(struct admin_session *session, json_t *problems) {
                 : "Check the address, and that the brokers run. `geminga doctor` checks a machine, "
                   "and `geminga meta status` the metadata servers, without which no broker "
                   "starts.");
+    }
     json_decref(health);
 }
 

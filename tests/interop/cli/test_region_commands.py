@@ -83,6 +83,12 @@ class Pair(unittest.TestCase):
     def pair_of(self, server):
         return self.region(server, "status", "--json", status=None)["pair"]
 
+    def problem_of(self, server):
+        """The one problem that `geminga status` shows without the key."""
+        found = json.loads(self.run_tool("status", "--json", "--url", server.http, status=1).stdout)["problems"]
+        problem, = (one for one in found if one["kind"] != "diskFull")
+        return problem
+
     def check_metrics(self, server, role, has_problem, has_cut):
         found = pair_metrics(server.http)
         self.assertEqual((found["role"], found["problem"], math.isfinite(found["cut_age_seconds"])),
@@ -102,6 +108,7 @@ class Pair(unittest.TestCase):
         self.assertIn("has no primary", self.region(west, "status", status=1))
         self.assertEqual(pair_metrics(east.http), {})
         self.assertTrue(math.isnan(self.check_metrics(west, "standby", True, False)["behind_bytes"]))
+        self.assertIn("no complete cut", self.problem_of(west)["text"])
         self.assertIn("seed is not finished", self.region(west, "promote", status=1))
         self.assertIn("has everything that was confirmed before", self.region(west, "standby", "--active", east.http))
         self.assertRegex(self.region(west, "standby"), r"west, standby, serves no clients\n.* east, primary")
@@ -115,8 +122,9 @@ class Pair(unittest.TestCase):
         with urllib.request.urlopen(f"{east.http}/admin/v2/region/pair") as answer:
             self.assertEqual([name for name in answer.headers if "Standby" in name], [])
         self.assertIn("--standby-key-file", self.run_tool("region", "status", "--url", west.http, status=1).stderr)
-        problem, = json.loads(self.run_tool("status", "--json", "--url", west.http, status=1).stdout)["problems"]
-        self.assertIn("its state is: standby", problem["text"])
+        problem = self.problem_of(west)
+        self.assertEqual((problem["kind"], problem.get("isUnknown")), ("standby", True))
+        self.assertIn("follows its primary", problem["text"])
 
         self.assertIn("'west' and 'east'", self.region(west, "switch", "--to", "north", status=1))
         self.assertIn("the primary already", self.region(west, "switch", "--to", "east"))
@@ -143,6 +151,8 @@ class Pair(unittest.TestCase):
         wait_until("west has it", lambda: self.pair_of(west)["cut"]["timeMs"] > confirmed.timestamp() * 1000 + 1)
         east.end(signal.SIGKILL)
         self.assertIn(east.http, self.region(west, "switch", "--to", "west", status=1))
+        wait_until("status names the loss", lambda: self.problem_of(west)["kind"] == "standbyProblem")
+        self.assertRegex(self.problem_of(west)["text"], r"primary, which may be lost.* cut is \d+ s old")
         said = self.region(west, "promote")
         cut = re.search(r"everything confirmed before (.*) \(UTC\) is there", said)[1]
         self.assertLess(confirmed, datetime.datetime.fromisoformat(cut))
@@ -151,6 +161,8 @@ class Pair(unittest.TestCase):
         self.assertIn(cut, self.region(west, "promote"))
         self.assertIn("Last cut:      none", self.region(west, "status", status=1))
         self.check_metrics(west, "primary", True, False)
+        wait_until("the link has failed", lambda: "refused" in self.problem_of(west)["text"])
+        self.assertIn("since the promotion", self.problem_of(west)["text"])
 
         east.start()
         wait_until("east is fenced", lambda: self.pair_of(east)["role"] == "fenced")
