@@ -26,6 +26,7 @@ struct health_facts {
     json_t *workers;  // a page of amqp/consumers, the longest-silent consumer first
     json_t *views;    // brokers/reachability of each broker, by its id; null: it did not answer
     json_t *damage;   // bookies/damage
+    json_t *deleted;  // deletedTopics: only the latest
     json_t *unasked;  // for each subject of a request that has failed, the reason
     bool has_asked_for_bookies, is_damage_unknown;
     json_int_t topics;

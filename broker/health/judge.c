@@ -369,6 +369,7 @@ static void cluster_check(const struct health_facts *facts, struct health_findin
     health_access_check(facts, findings);
     health_records_check(facts, findings);
     health_strain_check(facts, findings);
+    health_deletion_check(facts, findings->notes);
     health_memory_check(facts, findings->notes);
     topics_check(findings, facts);
     health_groups_check(facts, findings);

@@ -1,5 +1,5 @@
-// Findings about what protects messages: tiered storage, backups, other regions and the standby;
-// about refused producers, and about brokers whose settings differ.
+// Findings about what protects messages: tiered storage, backups, other regions, the standby and
+// the keeping of deleted topics; about refused producers, and brokers whose settings differ.
 #include <string.h>
 
 #include "broker/health/findings.h"
@@ -104,6 +104,23 @@ static void backups_check(const struct health_facts *facts, json_t *problems) {
                                      "command takes one, or says why it cannot:",
                                      age_s / 60);
     if (finding) json_object_set_new(finding, "command", json_string("geminga backup"));
+}
+
+// DELETED TOPICS
+
+void health_deletion_check(const struct health_facts *facts, json_t *notes) {
+    const json_t *topic = json_array_get(facts->deleted, 0);
+    if (!topic) return;
+    const double age_ms = (double)facts->now_ms - health_number_of(topic, "deletedMs");
+    struct rt_buf age = {0};
+    health_time_print(age_ms > 0 ? age_ms / 1000 : 0, &age);
+    json_t *note = health_finding_add(
+        notes, "topicDeleted",
+        "The topic %s was deleted %.*s ago, with messages. This command lists the deleted topics "
+        "that can still be brought back:",
+        health_text_of(topic, "topic"), (int)age.size, (const char *)age.data);
+    json_object_set_new(note, "command", json_string("geminga restore topics --deleted"));
+    rt_buf_fini(&age);
 }
 
 // SETTINGS. A broker of an older release reports none.

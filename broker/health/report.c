@@ -4,8 +4,8 @@
 #include "broker/health/findings.h"
 
 #define MEMBER(name) {#name, offsetof(struct health_facts, name)}
-// The facts that a report includes. `blocked`, `workers` and `unasked` are left out: they matter
-// only for findings, and the first may be large.
+// The facts that a report includes. `blocked`, `workers`, `deleted` and `unasked` are left out:
+// they matter only for findings, and the first may be large.
 static const struct member {
     const char *name;
     size_t offset;
@@ -22,6 +22,7 @@ void health_facts_fini(struct health_facts *facts) {
     for (size_t i = 0; i < MEMBERS; i++) json_decref(*member_slot_of(facts, i));
     json_decref(facts->blocked);
     json_decref(facts->workers);
+    json_decref(facts->deleted);
     json_decref(facts->unasked);
 }
 

@@ -133,6 +133,7 @@ static const struct health_subject of_cluster[] = {
     {V2 "bookies/status", fact_store, FACT(bookies), NULL},
     {V2 "bookies/damage", damage_store, FACT(damage), NULL},
     {V2 "region/pair", fact_store, FACT(pair), "the standby"},
+    {V2 "deletedTopics?latest=true", fact_store, FACT(deleted), "deleted topics"},
     {"/admin/v3/mqtt/shards", fact_store, FACT(mqtt), "MQTT's sessions"},
     {"/admin/v3/amqp/consumers?sort=unacknowledged_seconds&sort_reverse=true&page=1&page_size=10",
      fact_store, FACT(workers), "AMQP's consumers"}};

@@ -140,6 +140,15 @@ static bool record_is_own_claim(struct deleted_call *self) {
                   deleted_claim_mark(self)) == 0;
 }
 
+static const char *taken_name_remedy(const struct deleted_call *self) {
+    for (size_t i = 0; i < self->names.count; i++) {
+        if (self->names.items[i].content == BROKER_KEPT_OBJECTS)
+            return "The deleted topic has offloaded ledgers, so it needs its former name. Stop the "
+                   "clients of the new topic, export it with `geminga read`, and delete it";
+    }
+    return "Delete it first, or use --as NAME";
+}
+
 static void on_target_log_read(struct admin_call *call, rt_err err) {
     struct deleted_call *self = deleted_call_of(call);
     if (err && err != RT_ENOTFOUND) return admin_refuse_err(call, err, NULL);
@@ -147,10 +156,8 @@ static void on_target_log_read(struct admin_call *call, rt_err err) {
     if (self->is_taken && is_dry_run(self)) self->release.path = (struct rt_bytes){0};
     if (self->is_taken)
         return deleted_restore_refuse(
-            self, rt_arena_print(call->arena,
-                                 "%.*s exists, and is never overwritten. Delete it first, or use "
-                                 "--as NAME",
-                                 NAME_TEXT(self->target)));
+            self, rt_arena_print(call->arena, "%.*s exists, and is never overwritten. %s",
+                                 NAME_TEXT(self->target), taken_name_remedy(self)));
     while (self->at < self->count && self->logs[self->at].has_returned) self->at++;
     if (self->at == self->count) {
         self->at = self->inner = 0;

@@ -104,7 +104,22 @@ static void next_listed_topic_read(struct deleted_call *self) {
     admin_reply_json(&self->call, json_incref(json_object_get(self->call.result, "topics")));
 }
 
+// Keeps only the names of the topic with messages that was deleted last.
+static void latest_topic_select(struct broker_kept_names *names) {
+    struct broker_kept_names latest = {.items = names->items};
+    for (size_t i = 0; i < names->count;) {
+        const struct broker_kept_topic topic = broker_kept_topic_at(*names, i);
+        if (!topic.is_empty &&
+            (!latest.count || names->items[i].deleted_ms > latest.items->deleted_ms))
+            latest = (struct broker_kept_names){.items = names->items + i, .count = topic.logs};
+        i += topic.logs;
+    }
+    *names = latest;
+}
+
 static void rows_list(struct admin_call *call) {
+    if (is_cluster_wide(call) && admin_query_is_true(call, "latest", false))
+        latest_topic_select(&deleted_call_of(call)->names);
     next_listed_topic_read(deleted_call_of(call));
 }
 

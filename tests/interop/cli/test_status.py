@@ -1,4 +1,4 @@
-"""`geminga status` on a cluster whose servers are frozen or have reported damage."""
+"""`geminga status` on a cluster whose servers are frozen or have reported damage, or that has deleted a topic."""
 
 import contextlib
 import http.server
@@ -33,11 +33,12 @@ def frozen(server):
 
 
 class Status(unittest.TestCase):
-    def start(self, brokers, bookies=1):
+    def start(self, brokers, bookies=1, **keys):
         self.tiers = Tiers(self.enterContext(tempfile.TemporaryDirectory()), brokers=brokers, bookies=bookies)
         self.addCleanup(self.tiers.close)
         for broker in self.tiers.brokers:  # one that is frozen stays registered
             broker.keys["metadataStoreSessionTimeoutMillis"] = 120_000
+            broker.keys.update(keys)
         self.tiers.start()
         self.broker, self.bookie, self.meta = self.tiers.brokers[0], self.tiers.bookies[0], self.tiers.metas[0]
         self.assertEqual(self.broker.run("produce", TOPIC, "-m", "x", "--url", self.broker.url).returncode, 0)
@@ -151,6 +152,48 @@ class Status(unittest.TestCase):
         self.assertEqual(set(self.reports_counted().values()), {"0"})
         self.bookie.restart()
         wait_until("nothing is wrong", lambda: not self.problems())
+
+    def admin(self, *words, status=0):
+        done = self.broker.run(*words, "--admin-url", self.broker.http)
+        self.assertEqual(done.returncode, status, done.stdout + done.stderr)
+        return done.stdout + done.stderr
+
+    def produce(self, topic):
+        self.assertEqual(self.broker.run("produce", topic, "-m", "x", "--url", self.broker.url).returncode, 0)
+
+    def deletions(self):
+        return [note for note in json.loads(self.status("--json").stdout)["notes"] if note["kind"] == "topicDeleted"]
+
+    def test_the_topic_that_was_deleted_last_is_a_note_while_it_is_kept(self):
+        self.start(brokers=1)
+        self.assertEqual(self.deletions(), [])
+        names = [f"t{number}" for number in range(5)]  # their ids are in no order
+        self.admin("topics", "create", names[-1], "-p", "3")
+        for name in names:
+            self.produce(name)
+            self.admin("topics", "delete", name)
+        self.admin("topics", "create", "empty", "-p", "2")
+        self.admin("topics", "delete", "empty")
+        for name in reversed(names):
+            note, = self.deletions()
+            self.assertIn(f"persistent://public/default/{name} was deleted", note["text"])
+            self.assertIn(name, self.admin(*note["command"].split()[1:]))
+            self.assertEqual(self.problems(), {})
+            self.admin("restore", "topics", "--deleted", name)
+        self.assertEqual(self.deletions(), [])
+
+    def test_a_deleted_topic_that_cannot_be_renamed_is_not_advised_another_name(self):
+        store = self.enterContext(tempfile.TemporaryDirectory())
+        self.start(brokers=1, managedLedgerOffloadDriver="filesystem", fileSystemURI=f"file://{store}")
+        self.admin("admin", "topics", "unload", TOPIC)
+        self.produce(TOPIC)
+        self.admin("admin", "topics", "offload", TOPIC, "--size-threshold", "0")
+        self.admin("admin", "topics", "offload-status", TOPIC, "--wait-complete")
+        self.admin("topics", "delete", TOPIC)
+        self.produce(TOPIC)
+        refusal = self.admin("restore", "topics", "--deleted", TOPIC, status=1)
+        self.assertNotIn("--as", refusal)
+        self.assertIn("Stop the clients", refusal)
 
 
 if __name__ == "__main__":

@@ -17,9 +17,9 @@ from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.servers import START_TIMEOUT_S, freeze, program, wait_until
 from tests.interop.support.tiers import Tiers
 
-# These findings are true of the machine that runs the test.
+# These findings are true of the machine that runs the test, or remain after a cure that deletes a topic.
 DISK = shutil.disk_usage(tempfile.gettempdir())
-IGNORED = {"brokerBusy"} | ({"diskFull"} if DISK.free < DISK.total * 0.17 else set())
+IGNORED = {"brokerBusy", "topicDeleted"} | ({"diskFull"} if DISK.free < DISK.total * 0.17 else set())
 
 
 def run(*words, check=True):
