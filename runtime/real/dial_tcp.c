@@ -48,8 +48,9 @@ static void dial_finish(struct real_dial *dial, int fd) {
     done(context, fd, err);
 }
 
+// Linux answers a connect() along a blackhole route with EINVAL.
 static void error_record(struct real_dial *dial, int code) {
-    if (!dial->err) dial->err = real_tcp_err(code);
+    if (!dial->err) dial->err = code == EINVAL ? RT_EUNREACHABLE : real_tcp_err(code);
 }
 
 // Detects a TCP self-connection: a socket that dials an unused local port may get that port as its

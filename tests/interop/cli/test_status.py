@@ -12,6 +12,7 @@ import unittest
 import urllib.error
 import urllib.request
 
+from tests.interop.support.own_network import in_own_network
 from tests.interop.support.servers import START_TIMEOUT_S, freeze, program, wait_until
 from tests.interop.support.tiers import Tiers
 
@@ -194,6 +195,13 @@ class Status(unittest.TestCase):
         refusal = self.admin("restore", "topics", "--deleted", TOPIC, status=1)
         self.assertNotIn("--as", refusal)
         self.assertIn("Stop the clients", refusal)
+
+    @in_own_network
+    def test_an_address_with_a_blackhole_route_is_unreachable(self):
+        subprocess.run(["ip", "route", "add", "blackhole", "10.0.0.0/24"], check=True)
+        done = subprocess.run([program(), "status", "--url", "http://10.0.0.1:8080"], capture_output=True, text=True,
+                              timeout=START_TIMEOUT_S, check=False)
+        self.assertRegex(done.stderr, "10.0.0.1:8080: address cannot be reached")
 
 
 if __name__ == "__main__":
