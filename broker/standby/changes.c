@@ -108,14 +108,24 @@ void standby_head_read(struct rt_reader *r, struct standby_head *head) {
 
 // PATHS
 
-bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root) {
+// With `or_above`, a parent of a node that each cluster keeps for itself counts, too.
+static bool is_local(struct rt_bytes path, const char *ledgers_root, bool or_above) {
     const char *const local[] = {ledgers_root,   "/zookeeper",     BACKUP_RECORDS,
                                  "/loadbalance", "/bookies",       "/admin/ledger-instance",
                                  "/namespace",   "/admin/restore", "/pulsar/migration-coordinator"};
     for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++) {
-        if (meta_path_is_within(path, rt_bytes_of(local[i]))) return false;
+        if (meta_path_is_within(path, rt_bytes_of(local[i]))) return true;
+        if (or_above && meta_path_is_within(rt_bytes_of(local[i]), path)) return true;
     }
-    return path.size > 1;
+    return path.size <= 1;
+}
+
+bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root) {
+    return !is_local(path, ledgers_root, false);
+}
+
+bool standby_path_is_deletable(struct rt_bytes path, const char *ledgers_root) {
+    return !is_local(path, ledgers_root, true);
 }
 
 bool standby_path_is_ledger(struct rt_bytes path, const char *ledgers_root, int64_t *id) {

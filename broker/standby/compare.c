@@ -101,7 +101,8 @@ static rt_err node_compare(struct standby_follower *self, const struct standby_c
         self->acl = backup_acl_copy(&node->acl, &self->acl_arena);
     }
     if (change->kind == STANDBY_NODE_GONE &&
-        standby_has_bug(self->pair, STANDBY_BUG_SKIPS_DELETIONS))
+        (!standby_path_is_deletable(node->path, self->pair->access.root) ||
+         standby_has_bug(self->pair, STANDBY_BUG_SKIPS_DELETIONS)))
         return RT_OK;
     if (change->kind == STANDBY_NODE) standby_probe_offer_topic(self->pair, node->path, node->data);
     if (!local || !is_same_node(local, node)) standby_change_write(&self->changes, change);
@@ -118,7 +119,7 @@ static void leftover_deletes_write(struct standby_follower *self, struct rt_aren
     rt_list_each (link, &self->tree.changes) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, change);
         if (node->exists &&
-            standby_path_is_copied(rt_bytes_of(node->path), self->pair->access.root))
+            standby_path_is_deletable(rt_bytes_of(node->path), self->pair->access.root))
             standby_gone_write(&self->changes, rt_bytes_of(node->path));
     }
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {

@@ -25,6 +25,7 @@ from tests.interop.support.certificates import Certificates
 from tests.interop.support.kafka_servers import ONE_COPY
 from tests.interop.support.listener_servers import ListenerBrokers, ListenerStandalone
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
+from tests.interop.support.tiers import Tiers
 
 
 class Side(ListenerStandalone):
@@ -205,6 +206,29 @@ class Pair(unittest.TestCase):
         self.assertIn("Its data are unchanged", self.region(east, "promote"))
         self.publish(east, "a")
         west.start()
+
+    def pair_with_tiers(self):
+        """A standalone, and the tiers of its standby."""
+        east = self.enterContext(Side(CLUSTER, [f"geminga.standbyKeyFile={self.key}", "geminga.standbyIntervalMs=100"]))
+        tiers = self.enterContext(contextlib.closing(Tiers(self.folder, bookies=2)))
+        west, = tiers.brokers
+        west.keys |= dict(line.split("=") for line in ONE_COPY) | {
+            "geminga.standbyKeyFile": self.key, "geminga.regionName": "west", "geminga.startAsStandby": "true"}
+        tiers.start()
+        self.region(west, "standby", "--active", east.http)
+        wait_until("the pair is healthy", lambda: not self.pair_of(east)["problem"])
+        return east, tiers
+
+    def test_a_standby_keeps_the_parent_of_nodes_that_are_not_copied(self):
+        """`geminga init` creates /pulsar/migration-coordinator, and a standalone has no /pulsar."""
+        east, tiers = self.pair_with_tiers()
+        for words in ("create", "/pulsar", "x"), ("delete", "/pulsar"):
+            self.run_tool("zk", "--server", east.meta, *words)
+            for _ in range(3):  # one cut may be under way, and the next is applied after it is complete
+                number = self.pair_of(east)["cut"]["number"]
+                wait_until("a further cut", lambda last=number: self.pair_of(east)["cut"]["number"] > last)
+        east.end(signal.SIGTERM)
+        self.region(tiers.brokers[0], "promote")
 
     def test_a_standby_that_its_primary_cannot_reach_is_not_paired(self):
         east, west = self.cluster("east"), self.cluster("west", "geminga.startAsStandby=true")
