@@ -117,9 +117,12 @@ static void latest_topic_select(struct broker_kept_names *names) {
     *names = latest;
 }
 
+static bool wants_latest(struct admin_call *call) {
+    return is_cluster_wide(call) && admin_query_is_true(call, "latest", false);
+}
+
 static void rows_list(struct admin_call *call) {
-    if (is_cluster_wide(call) && admin_query_is_true(call, "latest", false))
-        latest_topic_select(&deleted_call_of(call)->names);
+    if (wants_latest(call)) latest_topic_select(&deleted_call_of(call)->names);
     next_listed_topic_read(deleted_call_of(call));
 }
 
@@ -195,6 +198,7 @@ static void restore_begin(struct admin_call *call) {
 // since the listing are skipped when they are read.
 struct deleted_listing {
     struct deleted_stamp stamp;
+    uint64_t listed_ns;
     size_t count;
     struct broker_kept_name names[];  // in the order of struct broker_kept_names
 };
@@ -203,6 +207,7 @@ static void listing_cache_store(struct deleted_call *self) {
     const size_t size = self->names.count * sizeof(*self->names.items);
     struct deleted_listing *listing = rt_alloc(sizeof(*listing) + size);
     listing->stamp = self->stamp;
+    listing->listed_ns = rt_loop_now(self->call.admin->loop);
     listing->count = self->names.count;
     memcpy(listing->names, self->names.items, size);
     rt_free(self->call.admin->deleted);
@@ -213,9 +218,30 @@ static uint64_t id_of_path(struct admin_call *call) {
     return strtoull(admin_param(call, "id"), NULL, 16);
 }
 
+static void names_copy(struct deleted_call *self, struct broker_kept_names names) {
+    self->names.count = names.count;
+    self->names.items = rt_arena_zero(self->call.arena, names.count + 1, sizeof(*names.items));
+    memcpy(self->names.items, names.items, names.count * sizeof(*names.items));
+}
+
+// Each health survey asks for the latest topic, and a listing may have BROKER_KEPT_LOGS_MAX names.
+// So a long one answers for a time that grows with its length, whatever has changed since.
+static bool listing_cache_take_latest(struct deleted_call *self) {
+    enum { NAMES_PER_S = 1000 };
+    struct broker_admin *admin = self->call.admin;
+    struct deleted_listing *listing = admin->deleted;
+    if (!listing || (rt_loop_now(admin->loop) - listing->listed_ns) / RT_NS_PER_S >=
+                        listing->count / NAMES_PER_S)
+        return false;
+    struct broker_kept_names names = {.items = listing->names, .count = listing->count};
+    latest_topic_select(&names);
+    names_copy(self, names);
+    return true;
+}
+
 // Copies the names with the id in the path. Returns false if the listing may lack some.
 static bool listing_cache_look_up(struct deleted_call *self) {
-    const struct deleted_listing *listing = self->call.admin->deleted;
+    struct deleted_listing *listing = self->call.admin->deleted;
     if (!listing || listing->stamp.made_zxid != self->stamp.made_zxid ||
         listing->stamp.children_made != self->stamp.children_made)
         return false;
@@ -229,9 +255,7 @@ static bool listing_cache_look_up(struct deleted_call *self) {
             end = middle;
     }
     while (end < listing->count && listing->names[end].id == id) end++;
-    self->names.count = end - first;
-    self->names.items = rt_arena_zero(self->call.arena, end - first + 1, sizeof(*listing->names));
-    memcpy(self->names.items, listing->names + first, (end - first) * sizeof(*listing->names));
+    names_copy(self, (struct broker_kept_names){listing->names + first, end - first});
     return true;
 }
 
@@ -306,6 +330,7 @@ static void call_start(struct admin_call *call, admin_handler *then) {
     call->result = json_pack("{s[] s[] s[]}", "held", "notes", "topics");
     call->cancel = call_cancel;
     deleted_call_of(call)->then = then;
+    if (wants_latest(call) && listing_cache_take_latest(deleted_call_of(call))) return then(call);
     if (is_cluster_wide(call)) return names_list(call);
     if (admin_path_set(call, "/admin/policies/%s", admin_param(call, "tenant")))
         broker_steps_read_current(&call->steps, on_tenant_read);
