@@ -5,7 +5,7 @@
 
 static const struct kind {
     const char *name, *finding, *title;
-    bool is_by_server;  // the remedy is the server's disk, so only its latest report is shown
+    bool is_grouped;  // of a server's reports with one text, only the latest is shown
 } kinds[] = {{"lost", "dataLost", "Data is lost", false},
              {"found", "dataDamaged", "A replica is damaged", true},
              {"repaired", "dataRepaired", "Damage was repaired", true}};
@@ -45,13 +45,15 @@ static bool have_same(const json_t *report, const json_t *other, const char *key
     return strcmp(health_text_of(report, key), health_text_of(other, key)) == 0;
 }
 
-// Counts the reports with the kind and server of the one at `index`. Returns 0 unless that one is
-// the latest of them.
+// Counts the reports with the kind, server and text of the one at `index`. Returns 0 unless that
+// one is the latest of them.
 static size_t like_reports_count(const json_t *reports, size_t index) {
     const json_t *report = json_array_get(reports, index), *other;
     size_t count = 0, i = 0;
     json_array_foreach(reports, i, other) {
-        if (!have_same(report, other, "kind") || !have_same(report, other, "server")) continue;
+        if (!have_same(report, other, "kind") || !have_same(report, other, "server") ||
+            !have_same(report, other, "text"))
+            continue;
         if (i > index) return 0;
         count++;
     }
@@ -65,7 +67,7 @@ void health_damage_check(const struct health_facts *facts, json_t *problems) {
         for (size_t i = 0; i < json_array_size(reports); i++) {
             const json_t *report = json_array_get(reports, i);
             if (strcmp(health_text_of(report, "kind"), kind->name) != 0) continue;
-            const size_t count = kind->is_by_server ? like_reports_count(reports, i) : 1;
+            const size_t count = kind->is_grouped ? like_reports_count(reports, i) : 1;
             if (count) last = report_add(problems, kind, report, count);
         }
     }

@@ -331,6 +331,19 @@ Test(cli_status, a_server_has_one_finding_for_its_repairs_and_one_for_each_loss)
     health_facts_fini(&facts);
 }
 
+Test(cli_status, a_later_report_of_a_server_hides_no_other_trouble) {
+    struct health_facts facts = healthy();
+    struct rt_buf out = {0};
+    const char *text =
+        problems(&facts.damage, &facts,
+                 "{\"reports\":[{\"kind\":\"found\",\"server\":\"k1\",\"text\":\"an older copy\"},"
+                 "{\"kind\":\"found\",\"server\":\"k1\",\"ledger\":4,\"text\":\"damaged\"}]}",
+                 &out);
+    cr_expect(strstr(text, "an older copy") && strstr(text, "ledger 4"), "%s", text);
+    rt_buf_fini(&out);
+    health_facts_fini(&facts);
+}
+
 // The backlog is that of subscriptions, which says nothing about a topic's queue or groups.
 Test(cli_status, a_busy_topic_shows_no_backlog_of_zero) {
     struct health_facts facts = healthy();
