@@ -12,8 +12,13 @@ void health_why_command_add(json_t *finding, const char *topic, const char *subs
 
 // Appends the finding of a cluster that serves no clients. `state` is that of GET /health.
 void health_standby_add(json_t *problems, const char *url, const char *state);
-// The same for a standby whose metrics are known. `cut_age_s` is infinite if it has no cut.
-void health_follower_add(json_t *problems, const char *url, bool has_problem, double cut_age_s);
+// The same for a standby whose metrics are known.
+struct health_follower {
+    double has_problem;   // 0 or 1
+    double cut_age_s;     // infinite: it has no cut
+    double behind_bytes;  // NaN: no primary answers
+};
+void health_follower_add(json_t *problems, const char *url, struct health_follower metrics);
 
 // Gives each finding its entry in the run book, by its kind.
 void health_findings_describe(struct health_findings *findings);

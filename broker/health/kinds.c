@@ -126,20 +126,24 @@ void health_standby_add(json_t *problems, const char *url, const char *state) {
     json_object_set_new(finding, "runbook", json_string("docs/run-book.md#" COPIES));
 }
 
-void health_follower_add(json_t *problems, const char *url, bool has_problem, double cut_age_s) {
+void health_follower_add(json_t *problems, const char *url, struct health_follower metrics) {
     struct rt_buf cut = {0};
-    rt_buf_print(&cut,
-                 isfinite(cut_age_s) ? "Its last complete cut is " : "It has no complete cut");
-    if (isfinite(cut_age_s)) {
-        health_time_print(cut_age_s, &cut);
+    if (isfinite(metrics.cut_age_s)) {
+        rt_buf_print(&cut, "Its last complete cut is ");
+        health_time_print(metrics.cut_age_s, &cut);
         rt_buf_print(&cut, " old");
+    } else {
+        rt_buf_print(&cut, "It has no complete cut");
     }
-    if (has_problem) {
+    if (metrics.has_problem > 0) {
+        // An operator may answer a lost primary with a promotion, so only its silence suggests one.
+        const char *trouble = isnan(metrics.behind_bytes)
+                                  ? "hears from no primary, which may be lost or cut off"
+                                  : "does not fully protect its primary";
         health_finding_add(
             problems, "standbyProblem",
-            "The standby at %s does not protect its primary, which may be lost or "
-            "cut off. %.*s. `geminga region status --standby-key-file FILE` says why.",
-            url, (int)cut.size, (const char *)cut.data);
+            "The standby at %s %s. %.*s. `geminga region status --standby-key-file FILE` says why.",
+            url, trouble, (int)cut.size, (const char *)cut.data);
     } else {
         json_t *finding = health_finding_add(
             problems, "standby",

@@ -157,10 +157,11 @@ void health_protection_check(const struct health_facts *facts, json_t *problems)
     backups_check(facts, problems);
     regions_check(facts->views, problems);
     if (*problem)
-        json_object_set_new(health_finding_add(problems, "standbyProblem",
-                                               "The standby does not protect this cluster: %s. "
-                                               "This command says more:",
-                                               problem),
-                            "command", json_string("geminga region status"));
+        json_object_set_new(
+            health_finding_add(problems, "standbyProblem",
+                               "The standby does not fully protect this cluster: %s. "
+                               "This command says more:",
+                               problem),
+            "command", json_string("geminga region status"));
     settings_check(facts->views, problems);
 }

@@ -33,11 +33,12 @@ int standby_release_compare(const char *one, const char *other) {
 static void greeting_print(const struct standby_pair *pair, struct rt_buf *out) {
     const struct broker_config *config = pair->options.config;
     json_t *value =
-        json_pack("{s:o, s:o, s:o, s:s, s:I, s:o}", "role", standby_role_json(&pair->stored),
+        json_pack("{s:o, s:o, s:o, s:s, s:I, s:o, s:o}", "role", standby_role_json(&pair->stored),
                   "cluster", rt_json_text(rt_bytes_of(config->cluster)), "region",
                   rt_json_text(rt_bytes_of(config->standby.region)), "release",
                   pair->options.release, "bytesBehind", (json_int_t)pair->bytes_behind, "problem",
-                  rt_json_text(rt_bytes_of(standby_own_problem(pair))));
+                  rt_json_text(rt_bytes_of(standby_own_problem(pair))), "bookieProblem",
+                  rt_json_text(rt_bytes_of(pair->bookies.problem.text)));
     const size_t flags = JSON_COMPACT | JSON_ENSURE_ASCII, size = json_dumpb(value, NULL, 0, flags);
     rt_buf_reserve(out, size + 1);
     char *text = (char *)out->data + out->size;
@@ -56,6 +57,7 @@ static bool greeting_parse(struct rt_bytes text, struct standby_greeting *greeti
     snprintf(greeting->region, STANDBY_NAME_SIZE, "%s", rt_json_text_of(value, "region"));
     snprintf(greeting->release, STANDBY_NAME_SIZE, "%s", rt_json_text_of(value, "release"));
     rt_why_write(&greeting->problem, "%s", rt_json_text_of(value, "problem"));
+    rt_why_write(&greeting->bookie_problem, "%s", rt_json_text_of(value, "bookieProblem"));
     greeting->bytes_behind = json_integer_value(json_object_get(value, "bytesBehind"));
     json_decref(value);
     return is_valid;

@@ -86,6 +86,7 @@ static void on_access_closed(struct rt_task *task) {
     standby_membership_fini(pair);
     json_decref(pair->drills);
     rt_buf_fini(&pair->probe.topic);
+    rt_arena_fini(&pair->bookies.arena);
     meta_security_free(pair->security);
     rt_free(pair);
 }
@@ -98,6 +99,7 @@ static void pair_advance(struct rt_task *task) {
     worker_match_to_role(pair);
     standby_drill_cancel_if_not_allowed(pair);
     standby_probe_review(pair);
+    standby_bookies_review(pair);
     if (!pair->closed) {
         standby_membership_advance(pair);
         greeting_send_if_due(pair);

@@ -13,7 +13,7 @@ struct standby_greeting {
     struct standby_role role;  // as stored
     char cluster[STANDBY_NAME_SIZE], region[STANDBY_NAME_SIZE], release[STANDBY_NAME_SIZE];
     int64_t bytes_behind;
-    struct rt_why problem;
+    struct rt_why problem, bookie_problem;
 };
 
 // A request to the partner. `done` runs once, in a later turn, after the greeting of the reply has
@@ -76,6 +76,15 @@ struct standby_probe {
     struct rt_why problem;  // empty until attempts have failed in a row
 };
 
+// bookies.c: the check of a standby's own bookies.
+struct standby_bookies {
+    struct meta_record_op op;
+    struct rt_arena arena;
+    bool is_busy;
+    uint64_t next_ns;
+    struct rt_why problem;  // empty: none is known to be down
+};
+
 struct standby_pair {
     struct rt_loop *loop;
     struct standby_pair_options options;
@@ -117,6 +126,7 @@ struct standby_pair {
     int64_t bytes_behind, foreign_ledgers;
 
     struct standby_probe probe;
+    struct standby_bookies bookies;
 
     struct standby_drill *drill;  // the running backup; NULL: none
     json_t *drills;               // the results of the last ones; may be NULL
@@ -131,6 +141,10 @@ struct standby_pair {
 
 static inline const char *standby_own_problem(const struct standby_pair *pair) {
     return pair->problem.text[0] ? pair->problem.text : pair->probe.problem.text;
+}
+
+static inline bool standby_leads_following(const struct standby_pair *pair) {
+    return pair->leads && !pair->closed && pair->role.state == STANDBY_FOLLOWING;
 }
 
 static inline bool standby_has_bug(const struct standby_pair *pair, unsigned bug) {
@@ -195,6 +209,8 @@ int standby_release_compare(const char *one, const char *other);
 void standby_probe_offer_topic(struct standby_pair *pair, struct rt_bytes path,
                                struct rt_bytes data);
 void standby_probe_review(struct standby_pair *pair);
+
+void standby_bookies_review(struct standby_pair *pair);  // bookies.c
 
 // tail.c: opens the ledger of `pair->probe`. `done` runs once, in a later turn. UNFIT means that
 // the standby's metadata lack the ledger, or it is in a tenant's own store.

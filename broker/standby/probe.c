@@ -30,17 +30,14 @@ void standby_probe_offer_topic(struct standby_pair *pair, struct rt_bytes path,
     self->is_unfit = false;
 }
 
-static bool should_probe(const struct standby_pair *pair) {
-    return pair->leads && !pair->closed && pair->role.state == STANDBY_FOLLOWING;
-}
-
 static void on_offload_probe_done(struct standby_pair *pair, enum standby_probe_result result,
                                   const char *why) {
     struct standby_probe *self = &pair->probe;
     self->is_busy = false;
     self->is_unfit = result == STANDBY_PROBE_UNFIT;
     self->next_ns = rt_loop_now(pair->loop) + INTERVAL_S * RT_NS_PER_S;
-    self->failures = result == STANDBY_PROBE_FAILED && should_probe(pair) ? self->failures + 1 : 0;
+    self->failures =
+        result == STANDBY_PROBE_FAILED && standby_leads_following(pair) ? self->failures + 1 : 0;
     self->problem.text[0] = '\0';
     if (self->failures < FAILURES_SHOWN) return;
     rt_why_write(&self->problem,
@@ -52,7 +49,7 @@ static void on_offload_probe_done(struct standby_pair *pair, enum standby_probe_
 
 void standby_probe_review(struct standby_pair *pair) {
     struct standby_probe *self = &pair->probe;
-    if (!should_probe(pair)) {
+    if (!standby_leads_following(pair)) {
         self->failures = 0;
         self->problem.text[0] = '\0';
     } else if (self->topic.size && !self->is_busy && rt_loop_now(pair->loop) >= self->next_ns) {

@@ -46,7 +46,7 @@ static void gauges_print(const json_t *status, struct rt_buf *labels, struct rt_
     else
         rt_buf_print(out, "NaN\n");
     gauge_begin(out, "geminga_standby_problem",
-                "1 unless a standby follows and has a recent cut; geminga region status says why",
+                "1 if a standby lacks a recent cut or a bookie; geminga region status says why",
                 labels);
     rt_buf_print(out, "%d\n", *rt_json_text_of(status, "problem") != '\0');
     rt_metric_label(labels, "standby_role",

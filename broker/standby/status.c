@@ -46,5 +46,8 @@ json_t *standby_pair_status(const struct standby_pair *pair) {
                   (json_int_t)(asks_partner ? pair->partner.bytes_behind : pair->bytes_behind),
                   "foreignLedgers", (json_int_t)pair->foreign_ledgers, "problem",
                   json_string_of(problem), "forkMs", (json_int_t)role->fork_ms));
+    const struct rt_why *bookies =
+        asks_partner ? &pair->partner.bookie_problem : &pair->bookies.problem;
+    json_object_set_new(status, "bookieProblem", json_string_of(bookies->text));
     return status;
 }

@@ -33,26 +33,27 @@ static const char *role_problem(const json_t *status) {
     return NULL;
 }
 
-static const char *cut_problem(const json_t *status, bool is_spent) {
+static const char *protection_problem(const json_t *status, bool is_spent) {
     const json_t *cut = json_object_get(status, "cut");
     if (is_spent) return "no standby has followed since the promotion";
     if (!json_is_object(cut)) return "the seed is not finished, so the standby cannot be promoted";
     if (rt_json_integer_of(cut, "ageMs") / 2 - LAG_MS / 2 >
         rt_json_integer_of(status, "intervalMs"))
         return "the standby is behind";
-    return NULL;
+    const char *bookies = rt_json_text_of(status, "bookieProblem");
+    return *bookies ? bookies : NULL;
 }
 
 void standby_verdict_add(json_t *status) {
     if (standby_status_has_role(status, "unpaired")) return;
     const bool is_spent = is_cut_used_by_promotion(status);
     const char *problem = role_problem(status), *own = rt_json_text_of(status, "problem");
-    if (!problem && !*own) problem = cut_problem(status, is_spent);
+    if (!problem && !*own) problem = protection_problem(status, is_spent);
     if (problem)
         json_object_set_new(status, "problem", json_string(problem));
     else if (is_spent)
         json_object_set_new(status, "problem",
-                            json_sprintf("%s (%s)", cut_problem(status, is_spent), own));
+                            json_sprintf("%s (%s)", protection_problem(status, is_spent), own));
     if (is_spent) json_object_set_new(status, "cut", json_null());
     const json_t *partner = json_object_get(status, "partner");
     if (is_spent || !json_is_object(partner) ||

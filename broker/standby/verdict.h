@@ -6,7 +6,7 @@
 
 // Changes three members of the status. `cut` becomes null unless a standby can be promoted at it.
 // `bytesBehind` becomes null while the partner is silent. `problem` stays empty only if there is no
-// pair, or a standby follows and has a recent cut.
+// pair, or a standby follows, has a recent cut, and lacks no bookie.
 void standby_verdict_add(json_t *status);
 
 bool standby_status_has_role(const json_t *status, const char *role);  // also of `partner`

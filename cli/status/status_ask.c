@@ -129,18 +129,19 @@ static bool gauge_read(const char *page, const char *start, double *value) {
 // them. Returns false if that broker is at none of the addresses.
 static bool follower_report(struct admin_session *session, json_t *problems) {
     struct rt_arena arena = {0};
-    double has_problem = 0, cut_age_s = 0;
+    struct health_follower metrics = {0};
     bool is_known = false;
     const unsigned first = session->first_host;
     for (unsigned i = first; !is_known && i < session->host_count; i++) {
         session->first_host = i;
         if (!admin_ask(session, "GET", "/metrics", RT_BYTES("", 0))) break;
         const char *page = rt_arena_text(&arena, RT_BYTES(session->body, session->body_size));
-        is_known = gauge_read(page, "\ngeminga_standby_problem{", &has_problem) &&
-                   gauge_read(page, "\ngeminga_standby_cut_age_seconds{", &cut_age_s);
+        is_known = gauge_read(page, "\ngeminga_standby_problem{", &metrics.has_problem) &&
+                   gauge_read(page, "\ngeminga_standby_behind_bytes{", &metrics.behind_bytes) &&
+                   gauge_read(page, "\ngeminga_standby_cut_age_seconds{", &metrics.cut_age_s);
     }
     session->first_host = first;
-    if (is_known) health_follower_add(problems, session->access->url, has_problem > 0, cut_age_s);
+    if (is_known) health_follower_add(problems, session->access->url, metrics);
     rt_arena_fini(&arena);
     return is_known;
 }

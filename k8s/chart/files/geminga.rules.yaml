@@ -178,7 +178,7 @@ groups:
         expr: max without (instance, pod) (geminga_standby_problem == 1 unless on (job, instance) geminga_standby_role{standby_role="fenced"})
         for: 5m
         labels: {severity: warning}
-        annotations: {summary: "The standby of {{ $labels.cluster }} does not follow, or has no recent cut; geminga region status says why", runbook_url: "docs/run-book.md#backup-and-replication-alerts"}
+        annotations: {summary: "The standby of {{ $labels.cluster }} has no recent cut, or lacks a bookie; geminga region status says why", runbook_url: "docs/run-book.md#backup-and-replication-alerts"}
       - alert: GemingaClusterFenced
         expr: max without (instance, pod) (geminga_standby_role{standby_role="fenced"})
         labels: {severity: critical}

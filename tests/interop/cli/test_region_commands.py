@@ -153,6 +153,8 @@ class Pair(unittest.TestCase):
         east.end(signal.SIGKILL)
         self.assertIn(east.http, self.region(west, "switch", "--to", "west", status=1))
         wait_until("status names the loss", lambda: self.problem_of(west)["kind"] == "standbyProblem")
+        west.restart(signal.SIGTERM)  # spares the wait until the primary counts as silent
+        wait_until("west has read its role", lambda: pair_metrics(west.http))
         self.assertRegex(self.problem_of(west)["text"], r"primary, which may be lost.* cut is \d+ s old")
         said = self.region(west, "promote")
         cut = re.search(r"everything confirmed before (.*) \(UTC\) is there", said)[1]
@@ -214,6 +216,7 @@ class Pair(unittest.TestCase):
         west, = tiers.brokers
         west.keys |= dict(line.split("=") for line in ONE_COPY) | {
             "geminga.standbyKeyFile": self.key, "geminga.regionName": "west", "geminga.startAsStandby": "true"}
+        tiers.bookies[1].keys["zkTimeout"] = 4000
         tiers.start()
         self.region(west, "standby", "--active", east.http)
         wait_until("the pair is healthy", lambda: not self.pair_of(east)["problem"])
@@ -229,6 +232,23 @@ class Pair(unittest.TestCase):
                 wait_until("a further cut", lambda last=number: self.pair_of(east)["cut"]["number"] > last)
         east.end(signal.SIGTERM)
         self.region(tiers.brokers[0], "promote")
+
+    def test_a_killed_bookie_of_the_standby_is_a_problem_of_both_clusters(self):
+        east, tiers = self.pair_with_tiers()
+        west, victim = tiers.brokers[0], tiers.bookies[1]
+        victim.stop(signal.SIGKILL)
+        named = f"down: 1 of 2, such as {victim.address}"
+        wait_until("the primary knows", lambda: named in self.pair_of(east)["problem"])
+        self.assertIn(named, self.problem_of(east)["text"])
+        self.assertIn(named, self.region(west, "status", status=1))
+        self.assertIn("does not fully protect its primary", self.problem_of(west)["text"])
+        victim.start()
+        wait_until("both are healthy", lambda: not any(self.pair_of(side)["problem"] for side in (east, west)))
+
+        victim.stop()
+        wait_until("the primary knows again", lambda: named in self.pair_of(east)["problem"])
+        self.region(west, "switch", "--to", "west")
+        wait_until("the new standby lacks no bookie", lambda: not self.pair_of(west)["problem"])
 
     def test_a_standby_that_its_primary_cannot_reach_is_not_paired(self):
         east, west = self.cluster("east"), self.cluster("west", "geminga.startAsStandby=true")

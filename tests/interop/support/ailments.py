@@ -237,7 +237,7 @@ AILMENTS = (
     ("producersRefused", "GemingaProducersRefused", "backlog quota", full_quota),
     ("certificateExpires", "GemingaCertificateExpires", "server.pem", ending_certificate),
     ("replicationHeldUp", "GemingaReplicationDisconnected", "cluster west", lost_region),
-    ("standbyProblem", "GemingaStandbyBehind", "does not protect", lost_standby),
+    ("standbyProblem", "GemingaStandbyBehind", "does not fully protect", lost_standby),
 )
 
 
