@@ -25,6 +25,7 @@ from tests.interop.support.certificates import Certificates
 from tests.interop.support.kafka_servers import ONE_COPY
 from tests.interop.support.listener_servers import ListenerBrokers, ListenerStandalone
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
+from tests.interop.support.tiers import Tiers
 
 
 class Side(ListenerStandalone):
@@ -83,6 +84,12 @@ class Pair(unittest.TestCase):
     def pair_of(self, server):
         return self.region(server, "status", "--json", status=None)["pair"]
 
+    def problem_of(self, server):
+        """The one problem that `geminga status` shows without the key."""
+        found = json.loads(self.run_tool("status", "--json", "--url", server.http, status=1).stdout)["problems"]
+        problem, = (one for one in found if one["kind"] != "diskFull")
+        return problem
+
     def check_metrics(self, server, role, has_problem, has_cut):
         found = pair_metrics(server.http)
         self.assertEqual((found["role"], found["problem"], math.isfinite(found["cut_age_seconds"])),
@@ -102,6 +109,7 @@ class Pair(unittest.TestCase):
         self.assertIn("has no primary", self.region(west, "status", status=1))
         self.assertEqual(pair_metrics(east.http), {})
         self.assertTrue(math.isnan(self.check_metrics(west, "standby", True, False)["behind_bytes"]))
+        self.assertIn("no complete cut", self.problem_of(west)["text"])
         self.assertIn("seed is not finished", self.region(west, "promote", status=1))
         self.assertIn("has everything that was confirmed before", self.region(west, "standby", "--active", east.http))
         self.assertRegex(self.region(west, "standby"), r"west, standby, serves no clients\n.* east, primary")
@@ -115,8 +123,9 @@ class Pair(unittest.TestCase):
         with urllib.request.urlopen(f"{east.http}/admin/v2/region/pair") as answer:
             self.assertEqual([name for name in answer.headers if "Standby" in name], [])
         self.assertIn("--standby-key-file", self.run_tool("region", "status", "--url", west.http, status=1).stderr)
-        problem, = json.loads(self.run_tool("status", "--json", "--url", west.http, status=1).stdout)["problems"]
-        self.assertIn("its state is: standby", problem["text"])
+        problem = self.problem_of(west)
+        self.assertEqual((problem["kind"], problem.get("isUnknown")), ("standby", True))
+        self.assertIn("follows its primary", problem["text"])
 
         self.assertIn("'west' and 'east'", self.region(west, "switch", "--to", "north", status=1))
         self.assertIn("the primary already", self.region(west, "switch", "--to", "east"))
@@ -143,6 +152,10 @@ class Pair(unittest.TestCase):
         wait_until("west has it", lambda: self.pair_of(west)["cut"]["timeMs"] > confirmed.timestamp() * 1000 + 1)
         east.end(signal.SIGKILL)
         self.assertIn(east.http, self.region(west, "switch", "--to", "west", status=1))
+        wait_until("status names the loss", lambda: self.problem_of(west)["kind"] == "standbyProblem")
+        west.restart(signal.SIGTERM)  # spares the wait until the primary counts as silent
+        wait_until("west has read its role", lambda: pair_metrics(west.http))
+        self.assertRegex(self.problem_of(west)["text"], r"primary, which may be lost.* cut is \d+ s old")
         said = self.region(west, "promote")
         cut = re.search(r"everything confirmed before (.*) \(UTC\) is there", said)[1]
         self.assertLess(confirmed, datetime.datetime.fromisoformat(cut))
@@ -151,6 +164,8 @@ class Pair(unittest.TestCase):
         self.assertIn(cut, self.region(west, "promote"))
         self.assertIn("Last cut:      none", self.region(west, "status", status=1))
         self.check_metrics(west, "primary", True, False)
+        wait_until("the link has failed", lambda: "refused" in self.problem_of(west)["text"])
+        self.assertIn("since the promotion", self.problem_of(west)["text"])
 
         east.start()
         wait_until("east is fenced", lambda: self.pair_of(east)["role"] == "fenced")
@@ -193,6 +208,47 @@ class Pair(unittest.TestCase):
         self.assertIn("Its data are unchanged", self.region(east, "promote"))
         self.publish(east, "a")
         west.start()
+
+    def pair_with_tiers(self):
+        """A standalone, and the tiers of its standby."""
+        east = self.enterContext(Side(CLUSTER, [f"geminga.standbyKeyFile={self.key}", "geminga.standbyIntervalMs=100"]))
+        tiers = self.enterContext(contextlib.closing(Tiers(self.folder, bookies=2)))
+        west, = tiers.brokers
+        west.keys |= dict(line.split("=") for line in ONE_COPY) | {
+            "geminga.standbyKeyFile": self.key, "geminga.regionName": "west", "geminga.startAsStandby": "true"}
+        tiers.bookies[1].keys["zkTimeout"] = 4000
+        tiers.start()
+        self.region(west, "standby", "--active", east.http)
+        wait_until("the pair is healthy", lambda: not self.pair_of(east)["problem"])
+        return east, tiers
+
+    def test_a_standby_keeps_the_parent_of_nodes_that_are_not_copied(self):
+        """`geminga init` creates /pulsar/migration-coordinator, and a standalone has no /pulsar."""
+        east, tiers = self.pair_with_tiers()
+        for words in ("create", "/pulsar", "x"), ("delete", "/pulsar"):
+            self.run_tool("zk", "--server", east.meta, *words)
+            for _ in range(3):  # one cut may be under way, and the next is applied after it is complete
+                number = self.pair_of(east)["cut"]["number"]
+                wait_until("a further cut", lambda last=number: self.pair_of(east)["cut"]["number"] > last)
+        east.end(signal.SIGTERM)
+        self.region(tiers.brokers[0], "promote")
+
+    def test_a_killed_bookie_of_the_standby_is_a_problem_of_both_clusters(self):
+        east, tiers = self.pair_with_tiers()
+        west, victim = tiers.brokers[0], tiers.bookies[1]
+        victim.stop(signal.SIGKILL)
+        named = f"down: 1 of 2, such as {victim.address}"
+        wait_until("the primary knows", lambda: named in self.pair_of(east)["problem"])
+        self.assertIn(named, self.problem_of(east)["text"])
+        self.assertIn(named, self.region(west, "status", status=1))
+        self.assertIn("does not fully protect its primary", self.problem_of(west)["text"])
+        victim.start()
+        wait_until("both are healthy", lambda: not any(self.pair_of(side)["problem"] for side in (east, west)))
+
+        victim.stop()
+        wait_until("the primary knows again", lambda: named in self.pair_of(east)["problem"])
+        self.region(west, "switch", "--to", "west")
+        wait_until("the new standby lacks no bookie", lambda: not self.pair_of(west)["problem"])
 
     def test_a_standby_that_its_primary_cannot_reach_is_not_paired(self):
         east, west = self.cluster("east"), self.cluster("west", "geminga.startAsStandby=true")
