@@ -175,7 +175,7 @@ static const struct rt_option options[] = {
     INT("defaultNumPartitions", partitions_default, "1", 1, 100000, DYNAMIC,
         "Number of partitions of topics that are created automatically, if they are partitioned."),
     INT("maxNumPartitionsPerPartitionedTopic", partitions_max, "0", 0, INT32_MAX, DYNAMIC,
-        "Maximum number of partitions of a topic. 0 is no limit."),
+        "Maximum number of partitions of a topic. 0 and values above 100,000 mean 100,000."),
     TIME("activeConsumerFailoverDelayTimeMillis", failover_delay_ms, "1000", MS, FIXED,
          "Time that a new active consumer of a Failover subscription waits for its first message."),
     BOOL("activeConsumerFailoverConsistentHashing", hashes_active, "false", FIXED,

@@ -61,6 +61,11 @@ class Reference(unittest.TestCase):
         page = (ROOT / "docs/configuration.md").read_text(encoding="utf-8")
         self.assertEqual(page, reference(), "stale: build/geminga config reference >docs/configuration.md")
 
+    def test_the_maximum_of_partitions_names_its_cap(self):
+        row, = re.findall(r"^\| `maxNumPartitionsPerPartitionedTopic` .*", reference("broker"), re.M)
+        self.assertIn("100,000", row)
+        self.assertNotIn("no limit", row)
+
     def test_reference_has_every_key_of_later_brokers(self):
         names = re.findall(r"(?:^\| |Also called |Formerly )`(?:is(?=[A-Z]))?(\w+)`", reference("broker"), re.M)
         rows = {name[0].upper() + name[1:] for name in names}
