@@ -2,6 +2,7 @@
 
 import signal
 import unittest
+import urllib.request
 from concurrent.futures import ThreadPoolExecutor
 
 from tests.interop.support import mqtt_wire as wire
@@ -86,6 +87,8 @@ class Standalone(Case):
         refused = self.server.metric(REFUSED)
         self.assertEqual(device.publish(f"{self.topic}/{'n' * 255}", "long", 1), 0)
         wait_until("it is counted", lambda: self.server.metric(REFUSED) == refused + 1)
+        with urllib.request.urlopen(f"http://127.0.0.1:{self.server.http_port}/metrics") as page:
+            self.assertIn(b'event="a message of MQTT was not routed"', page.read())
         device.close()
         self.assertEqual(channel.receive().body, b"gone")
 

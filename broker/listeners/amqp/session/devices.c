@@ -82,21 +82,26 @@ static struct rt_bytes namespace_of(const struct inlet *inlet) {
     return RT_BYTES(inlet->space, inlet->hh.keylen);
 }
 
-static void mqtt_message_warn(struct inlet *inlet, const char *event, struct rt_bytes why) {
-    if (rt_log_allows(&inlet->devices->log_limit, AMQP_LISTENER))
-        rt_log_warn(AMQP_LISTENER, "a message of MQTT %s namespace=%.*s why=%.*s", event,
-                    AMQP_TEXT(namespace_of(inlet)), AMQP_TEXT(why));
-}
+// `event` is a literal, since the metrics of the log take their label from the format.
+#define MQTT_MESSAGE_WARN(inlet, event, why)                                                  \
+    do {                                                                                      \
+        if (rt_log_allows(&(inlet)->devices->log_limit, AMQP_LISTENER))                       \
+            rt_log_warn(AMQP_LISTENER, "a message of MQTT " event " namespace=%.*s why=%.*s", \
+                        AMQP_TEXT(namespace_of(inlet)), AMQP_TEXT(why));                      \
+    } while (0)
 
-// Reports that a queue will never get the message. Counts it once, however many queues miss it.
-static void undelivered_message_report(struct transfer *transfer, bool is_denied, const char *event,
-                                       struct rt_bytes why) {
+// Counts a message that a queue will never get, once however many queues miss it.
+static void undelivered_message_count(struct transfer *transfer, bool is_denied) {
     bool *has_counted = is_denied ? &transfer->was_denied : &transfer->was_refused;
     if (!*has_counted)
         amqp_count(transfer->inlet->devices->server,
                    is_denied ? AMQP_STATISTIC_DENIED : AMQP_STATISTIC_REFUSED, 1);
     *has_counted = true;
-    mqtt_message_warn(transfer->inlet, event, why);
+}
+
+static void unrouted_message_report(struct transfer *transfer, const char *why) {
+    undelivered_message_count(transfer, false);
+    MQTT_MESSAGE_WARN(transfer->inlet, "was not routed", rt_bytes_of(why));
 }
 
 static struct transfer *transfer_first(const struct rt_list *list) {
@@ -184,11 +189,12 @@ static void on_queue_answered(void *context, uint64_t index,
     transfer->letter.is_copy |= is_in_doubt;
     if (is_missed && !transfer->inlet->devices->server->is_stopping) {
         const struct rt_bytes name = RT_BYTES(target->name.data, target->name.size);
-        if (target->is_settled)
-            undelivered_message_report(transfer, false, "has missed a full or unreachable queue",
-                                       name);
-        else
-            mqtt_message_warn(transfer->inlet, "waits for a full or unreachable queue", name);
+        if (target->is_settled) {
+            undelivered_message_count(transfer, false);
+            MQTT_MESSAGE_WARN(transfer->inlet, "has missed a full or unreachable queue", name);
+        } else {
+            MQTT_MESSAGE_WARN(transfer->inlet, "waits for a full or unreachable queue", name);
+        }
     }
     if (--transfer->answers_missing == 0) attempt_end(transfer);
 }
@@ -296,8 +302,8 @@ static bool targets_admit(struct transfer *transfer, const struct amqp_route *ro
     if (guard.error.code == PROTO_AMQP_INTERNAL_ERROR) return false;
     if (!guard.error.code) return true;
     // Counts as denied, not as refused, which would raise an alert: an operator set this rule.
-    undelivered_message_report(transfer, true, "was kept from a queue",
-                               rt_bytes_of(guard.error.text));
+    undelivered_message_count(transfer, true);
+    MQTT_MESSAGE_WARN(transfer->inlet, "was kept from a queue", rt_bytes_of(guard.error.text));
     return true;
 }
 
@@ -318,9 +324,7 @@ static uint64_t transfer_route(struct transfer *transfer) {
     const struct amqp_route route =
         amqp_route_dead_letter(inlet->hold.vhost, transfer->message, transfer->letter.identity);
     if (route.due_ns) return route.due_ns;
-    if (route.is_too_costly)
-        undelivered_message_report(transfer, false, "was not routed",
-                                   RT_BYTES_LITERAL("its bindings take too many steps"));
+    if (route.is_too_costly) unrouted_message_report(transfer, "its bindings take too many steps");
     if (!route.count) return 0;
     targets_free(transfer);
     transfer->targets = rt_alloc_zero(route.count, sizeof(*transfer->targets));
@@ -358,9 +362,7 @@ static void waiting_messages_route(struct rt_flush *flush) {
     for (struct transfer *next; (next = transfer_first(&inlet->unrouted)) != NULL;) {
         if (++count > TURN_MESSAGES) return rt_timer_after(&inlet->pause, 0);
         if (inlet->is_open && !next->message && inlet_has_routes(inlet))
-            undelivered_message_report(
-                next, false, "was not routed",
-                RT_BYTES_LITERAL("its topic or properties are too long for AMQP"));
+            unrouted_message_report(next, "its topic or properties are too long for AMQP");
         const uint64_t due_ns = inlet->is_open && next->message ? transfer_route(next) : 0;
         if (due_ns) return rt_timer_at(&inlet->pause, due_ns);
         rt_list_remove(&next->link);
@@ -384,7 +386,7 @@ static void on_vhost_opened(struct amqp_vhost_hold *hold, rt_err err) {
     inlet->is_missing = err == RT_ENOTFOUND && !rt_list_is_empty(&inlet->unrouted);
     if (!err || err == RT_ENOTFOUND) return inlet_wake(inlet);
     if (!inlet->devices->server->is_stopping)
-        mqtt_message_warn(inlet, "waits for the bindings of its vhost",
+        MQTT_MESSAGE_WARN(inlet, "waits for the bindings of its vhost",
                           rt_bytes_of(rt_err_text(err)));
     rt_timer_retry(&inlet->pause, RT_RETRY_NORMAL);
 }
@@ -433,7 +435,7 @@ static bool exchange_is_congested(struct broker_topic_exchange *exchange, struct
         const struct stall *stall = stalled_queue_find(inlet, address->id);
         is_congested = stall && stall->bytes > STALLED_BYTES_MAX;
         if (is_congested)
-            mqtt_message_warn(inlet,
+            MQTT_MESSAGE_WARN(inlet,
                               "was refused, since too many wait for a full or unreachable queue",
                               address->name);
     }
