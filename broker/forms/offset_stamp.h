@@ -2,7 +2,7 @@
 //
 //   1000  varint  the offset of the entry's first message
 //   1001  varint  one more than `timestamp_bound`
-//   1004  varint  1: the entry is a marker that takes no offset; only in data of release 0.4
+//   1004  varint  1: the entry is a marker that takes no offset
 //   1006  varint  1: `follows_chunk`; 2: `follows_copied_chunk`, too
 #ifndef GEMINGA_BROKER_FORMS_OFFSET_STAMP_H
 #define GEMINGA_BROKER_FORMS_OFFSET_STAMP_H

@@ -11,6 +11,7 @@
 #include "tests/sim/regions/pair.h"
 
 #define GROUP "readers"
+#define PARTITION "/admin/v2/persistent/public/default/t-partition-0"
 #define METADATA "of the application"
 
 enum { TRIES = 20, SETTLE_S = 6, RETURN_S = 30, TIMEOUT_MS = 60000 };
@@ -114,20 +115,21 @@ static int64_t produce(unsigned at, const char *keys,
     return response->responses->partition_responses->base_offset + count;
 }
 
-static const struct proto_kafka_init_producer_id_response *transaction_begin(void) {
+static const struct proto_kafka_init_producer_id_response *transaction_begin(unsigned at) {
     const struct proto_kafka_init_producer_id_request request = {RT_BYTES_LITERAL(GROUP),
                                                                  TIMEOUT_MS, -1, -1};
-    coordinator_find(WEST, SIM_KAFKA_OF_TRANSACTION);
-    INSIST(WEST, init_producer_id, 4, &request, error_code);
+    coordinator_find(at, SIM_KAFKA_OF_TRANSACTION);
+    INSIST(at, init_producer_id, 4, &request, error_code);
     return response;
 }
 
-static void transaction_abort(const struct proto_kafka_init_producer_id_response *transaction) {
+static void transaction_abort(unsigned at,
+                              const struct proto_kafka_init_producer_id_response *transaction) {
     const struct proto_kafka_end_txn_request request = {.transactional_id = RT_BYTES_LITERAL(GROUP),
                                                         .producer_id = transaction->producer_id,
                                                         .producer_epoch =
                                                             transaction->producer_epoch};
-    INSIST(WEST, end_txn, 5, &request, error_code);
+    INSIST(at, end_txn, 5, &request, error_code);
 }
 
 static void records_delete(unsigned at, int64_t below) {
@@ -178,6 +180,15 @@ static void scene_begin(const char *keys) {
     cr_assert_geq(committed(EAST)->committed_offset, COMMITTED);
 }
 
+// Adds offsets that have no record.
+static void aborted_batches_add(unsigned at, unsigned count) {
+    const struct proto_kafka_init_producer_id_response *transaction = transaction_begin(at);
+    client.sequence = 0;
+    for (unsigned i = 0; i < count; i++) produce(at, "xy", transaction);
+    transaction_abort(at, transaction);
+    pass_s(SETTLE_S);
+}
+
 // East's group consumes all that it has, with a record of its own. West gets that record behind one
 // that east lacks, so its group cannot pass either. Returns the offset behind west's record.
 static int64_t apart_consume(const char *key) {
@@ -203,15 +214,13 @@ static void scene_end(void) {
 
 Test(sim_replication, commit_outlasts_a_position_behind_markers) {
     scene_begin("ab");
-    cr_assert_gt(apart_consume("w"), COMMITTED + 1);
+    cr_assert_eq(apart_consume("w"), COMMITTED + 1);
     scene_end();
 }
 
 Test(sim_replication, commit_outlasts_a_position_behind_aborted_records) {
     scene_begin("ab");
-    const struct proto_kafka_init_producer_id_response *transaction = transaction_begin();
-    for (unsigned i = 0; i < ABORTED_BATCHES; i++) produce(WEST, "xy", transaction);
-    transaction_abort(transaction);
+    aborted_batches_add(WEST, ABORTED_BATCHES);
     apart_consume("w");
     scene_end();
 }
@@ -234,6 +243,7 @@ Test(sim_replication, commit_outlasts_a_position_in_front_of_deleted_records) {
 
 Test(sim_replication, commit_outlasts_a_reset_to_the_same_record) {
     scene_begin("ab");
+    aborted_batches_add(EAST, 1);
     const int64_t end = log_end(EAST);
     commit(EAST, end);
     commit(EAST, end - 1);
@@ -246,6 +256,41 @@ Test(sim_replication, commit_follows_a_position_within_a_batch_in_both_direction
     commit(EAST, offset + 1);
     cr_expect_eq(committed(WEST)->committed_offset, COMMITTED + 1);
     commit(EAST, offset);
+    cr_expect_eq(committed(WEST)->committed_offset, COMMITTED);
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
+// Each region's log has the markers of both between the records, also after an unload.
+Test(sim_replication, end_minus_commit_is_the_number_of_unread_records) {
+    scene_begin("ab");
+    for (int64_t end = COMMITTED + 1; end < COMMITTED + 5; end++) {
+        const unsigned at = end % 2 ? EAST : WEST;
+        cr_assert_eq(produce(at, "r", NULL), end);
+        pass_s(SETTLE_S);
+        commit(at, end - 1);
+        ask(at, "PUT", PARTITION "/unload", "");
+        for (unsigned region = EAST; region <= WEST; region++) {
+            cr_assert_eq(log_end(region), end);
+            cr_assert_eq(committed(region)->committed_offset, end - 1);
+        }
+    }
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
+// East's log is cut behind a record that no group has read, and begins with its snapshot.
+Test(sim_replication, commit_of_the_log_start_skips_no_record_that_the_other_cluster_keeps) {
+    scene_begin("ab");
+    const int64_t end = produce(WEST, "c", NULL);
+    for (unsigned tries = 0; log_end(EAST) < end; tries++) cr_assert_lt(tries, 100 * TRIES);
+    ask(EAST, "DELETE", PARTITION "/truncate", "");
+    pass_s(SETTLE_S);
+    produce(WEST, "d", NULL);
+    pass_s(SETTLE_S);
+    const int64_t start = offset_list(EAST, SIM_KAFKA_EARLIEST);
+    cr_assert_eq(start, end);
+    commit(EAST, start);
     cr_expect_eq(committed(WEST)->committed_offset, COMMITTED);
     rt_sim_free(regions.sim);
     rt_arena_fini(&client.arena);
@@ -264,6 +309,8 @@ static void range_check(void) {
 
 Test(sim_replication, commit_stays_in_range_if_a_deletion_follows_the_position) {
     scene_begin("ab");
+    aborted_batches_add(WEST, 1);
+    aborted_batches_add(EAST, 1);
     const int64_t end = log_end(EAST);
     commit(EAST, end);
     records_delete(EAST, end);
@@ -272,6 +319,7 @@ Test(sim_replication, commit_stays_in_range_if_a_deletion_follows_the_position) 
 
 Test(sim_replication, commit_gets_into_range_if_a_position_follows_the_deletion) {
     scene_begin("ab");
+    aborted_batches_add(WEST, 1);
     const int64_t end = apart_consume("w") - 1;
     records_delete(WEST, end);
     rt_sim_heal_all(regions.sim);

@@ -41,6 +41,9 @@ struct publish_note {
     int64_t timestamp;
     uint8_t window;
     bool has_stamp;
+    // A published marker, which is one of replication. With an offset it would count as lag, since
+    // clients commit only the offset behind a record.
+    bool takes_none;
     struct broker_tied_chunk chunk;
 };
 
@@ -440,13 +443,14 @@ static void before_append(struct broker_feature *feature, struct broker_publish 
     if (!self->is_known) return;
     if (!self->windows[!self->window].count) self->window = !self->window;
     *note = (struct publish_note){broker_timestamp_bound(publish), (uint8_t)self->window, true,
-                                  broker_tied_chunk_of_publish(publish)};
+                                  publish->facts->is_marker, broker_tied_chunk_of_publish(publish)};
     if (note->chunk.key) self->has_stamped_chunk = true;
     if (note->chunk.is_copy) self->copy_end = self->next + 1;
     struct broker_timestamp_window *window = &self->windows[self->window];
     if (!window->count++ || note->timestamp > window->timestamp)
         window->timestamp = note->timestamp;
-    struct broker_offset_stamp stamp = stamp_assign(self, publish->facts->messages);
+    struct broker_offset_stamp stamp =
+        stamp_assign(self, note->takes_none ? 0 : publish->facts->messages);
     publish->offset = stamp.offset;
     broker_offset_stamp_write(&stamp, &append->metadata);
 }
@@ -474,7 +478,7 @@ static void on_append_done(struct broker_feature *feature, struct broker_publish
     if (!publish->is_appended) self->next = publish->offset;
     if (err) return;
     if (note->chunk.key) broker_chunk_ranges_record(self, note->chunk, publish->add.ordinal);
-    int64_t end = publish->offset + publish->stored.messages;
+    int64_t end = publish->offset + (note->takes_none ? 0 : publish->stored.messages);
     on_entry_stored(self, publish->offset,
                     (struct broker_segment){.ledger = publish->add.position.ledger,
                                             .end = {publish->add.ordinal, end},

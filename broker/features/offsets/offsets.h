@@ -36,8 +36,9 @@ uint32_t broker_offsets_count_deleted(const struct broker_topic *topic,
                                       const struct managed_entry *entry,
                                       const struct broker_entry_facts *facts);
 
-// Returns the ordinal up to which the entries lie below that log start, or 0. It reads no entry, so
-// the result is too low if batches or a gap follow the log start in its segment.
+// Estimates the ordinal up to which the entries lie below that log start, or returns 0. It reads no
+// entry, so the result is too low if batches or a gap follow the log start in its segment, and too
+// high by the markers without an offset there.
 uint64_t broker_offsets_last_deleted(const struct broker_topic *topic);
 
 // Binds a durable subscription to the present log start. That happens by itself unless it is

@@ -107,6 +107,14 @@ static void position_find(struct inquiry *self, struct broker_offset_point from)
     on_position_search_step(&self->walk, RT_OK);
 }
 
+// The earliest offset lies in front of markers that share it. A position behind them would tell
+// other clusters that the trimmed entries are consumed.
+static void offset_position_find(struct inquiry *self, int64_t offset) {
+    const bool is_first = offset <= self->query->answer.bounds.start &&
+                          offset <= broker_segments_begin(&self->offsets->segments).offset;
+    position_find(self, (struct broker_offset_point){0, is_first ? -1 : offset});
+}
+
 // A page of ledgers is read first, so that the position is in the right ledger.
 static void rough_position_find(void *inquiry, rt_err err) {
     struct inquiry *self = inquiry;
@@ -122,7 +130,7 @@ static void rough_position_find(void *inquiry, rt_err err) {
         return broker_offsets_refine_summary(self->offsets, segment, rough_position_find, self);
     if (segment && broker_offsets_estimate_position(self->offsets, segment, point.offset, answer))
         return query_end(self, RT_OK);
-    position_find(self, point);
+    offset_position_find(self, point.offset);
 }
 
 // THE NEXT RECORD
@@ -453,7 +461,7 @@ static void answer_find(struct inquiry *self) {
         break;
     case BROKER_OFFSET_TO_POSITION:
         if (query->avoids_store) return rough_position_find(self, RT_OK);
-        return position_find(self, (struct broker_offset_point){0, in_log});
+        return offset_position_find(self, in_log);
     case BROKER_OFFSET_BEHIND_POSITION:
         return position_find(self, (struct broker_offset_point){asked_ordinal(self), -1});
     case BROKER_OFFSET_NEXT_RECORD: return record_find(self);

@@ -12,6 +12,9 @@ enum { FIRST_READ_COUNT = 16, READ_COUNT_MAX = 500, SKIP_BYTES = 1 << 20, IN_LOG
 
 enum { PROBES_KEPT = 128 };
 
+// The least size of a read behind a marker without an offset, since thousands may follow it.
+enum { MARKER_RUN_BYTES = 16 << 10 };
+
 // What the stamp of an entry tells a search.
 struct probe {
     uint64_t ordinal;
@@ -191,6 +194,7 @@ static rt_err entry_visit(struct broker_walk_read *step, const struct managed_en
             is_wanted &= end->offset <= step->segment.end.offset;
             is_wanted &= end->ordinal > walk->from.ordinal && end->ordinal > step->horizon;
         }
+        walk->passes_markers = !is_wanted && end->offset == entry.offset;
         if (is_wanted && !walk->visit(walk, &entry)) return RT_ECANCELED;
         if (is_wanted) walk->from.offset = end->offset;
     }
@@ -416,6 +420,7 @@ static void read_start(struct broker_walk_read *step, uint64_t last, size_t size
                  (point.offset < walk->from.offset || point.ordinal < walk->from.ordinal);
     step->read = (struct managed_read){.first = probe ? probe : point.ordinal + 1, .count_max = 1};
     if (!probe && !walk->suspects_damage) {
+        if (walk->passes_markers && size_max < MARKER_RUN_BYTES) size_max = MARKER_RUN_BYTES;
         step->read.size_max = skips ? SKIP_BYTES : size_max;
         step->read.count_max = read_count_estimate(walk, step->read.size_max, left);
     }

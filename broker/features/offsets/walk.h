@@ -40,6 +40,7 @@ struct broker_offset_walk {
     size_t entry_bytes;     // the mean size of the entries of the last read; 0: there was none
     int64_t passed_ledger;  // one more than the id of a compacted ledger that has nothing more
     bool suspects_damage;
+    bool passes_markers;            // the last entry was left out, and takes no offset
     struct broker_walk_read *read;  // NULL: no step is under way
 };
 

@@ -99,6 +99,9 @@ static void lag_reason_add(json_t *reasons, struct rt_bytes name, const struct a
 static void group_reason_add(json_t *reasons, const struct broker_subscription *subscription) {
     const struct admin_lag lag = admin_lag_of(subscription);
     struct rt_buf name = {0};
+    if (lag.has_offset && !lag.messages)  // its backlog has only markers of replication
+        return plain_reason_add(reasons,
+                                &(struct broker_blocked_reason){.block = BROKER_BLOCK_CAUGHT_UP});
     broker_audience_name(subscription, &name);
     lag_reason_add(reasons, rt_buf_bytes(&name), &lag, group_block_reason(subscription, &lag));
     rt_buf_fini(&name);

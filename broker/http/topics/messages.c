@@ -32,6 +32,7 @@ struct message_call {
     struct managed_backward_read backward;
     struct broker_search search;
     struct broker_piece_search piece;
+    struct broker_offset_query log_start;
     int64_t numbers[2];
     bool is_peek;  // The subscription may still keep records that DeleteRecords has hidden.
 };
@@ -380,20 +381,35 @@ static void get_entry(struct admin_call *call) {
         topic_run(call, TOPIC_ONE | TOPIC_CURRENT, each_topic_get_message_by_id, NULL);
 }
 
-static void each_topic_examine_message(struct topic_call *self) {
+// Leaves out the entries up to the ordinal `deleted`.
+static void message_examine(struct topic_call *self, uint64_t deleted) {
     const struct broker_ledger_list *spans = managed_ledger_spans(self->topic->log);
     uint64_t first = broker_ledger_list_first(spans) + 1, last = broker_ledger_list_last(spans);
     const char *from = admin_query(&self->call, "initialPosition");
     const char *text = admin_query(&self->call, "messagePosition");
     const long long wanted = text ? strtoll(text, NULL, 10) : 1;
     uint64_t n = wanted < 1 ? 1 : (uint64_t)wanted;
-    const uint64_t deleted = broker_offsets_last_deleted(self->topic);
     if (first <= deleted) first = deleted + 1;
     if (first > last)
         return topic_refuse(self, 412,
                             "Could not examine messages due to the total message is zero");
     if (n > last - first + 1) n = last - first + 1;
     entry_read(self, from && strcmp(from, "earliest") == 0 ? first + n - 1 : last - n + 1);
+}
+
+static void on_log_start_found(struct broker_offset_query *query, rt_err err) {
+    struct topic_call *self = &rt_container_of(query, struct message_call, log_start)->topic;
+    if (err) return topic_refuse(self, 500, "Failed to read the messages: %s", rt_err_text(err));
+    message_examine(self, query->answer.ordinal);
+}
+
+static void each_topic_examine_message(struct topic_call *self) {
+    struct broker_offset_query *query = &message_call_of(self)->log_start;
+    if (!broker_offsets_last_deleted(self->topic)) return message_examine(self, 0);
+    *query = (struct broker_offset_query){
+        .query = {.subject = BROKER_OFFSET_TO_POSITION, .reads_uncommitted = true},
+        .done = on_log_start_found};
+    broker_offsets_query(self->topic, query);
 }
 
 static void get_examine(struct admin_call *call) {

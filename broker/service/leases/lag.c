@@ -6,20 +6,34 @@
 #include "broker/topic/batch_front.h"
 #include "broker/topic/topic.h"
 
-// Returns the lag by the queue's table, or `bound` if the table lacks an earlier unacknowledged
-// entry.
+// Returns how many of the last `offsets` offsets remain without the acknowledged entries. Markers
+// of replication are among those and take no offset, so the result is at least `least` there.
+static int64_t unacked_offsets_count(const struct broker_subscription *subscription,
+                                     int64_t offsets, uint64_t least) {
+    const int64_t count = offsets - (int64_t)broker_subscription_acks(subscription)->behind;
+    const int64_t floor = subscription->topic->settings.replicates ? (int64_t)least : 0;
+    if (count >= floor) return count;
+    return floor < offsets ? floor : offsets;
+}
+
+// Returns the lag by the queue's table, or by the `offsets` from the group's start to `end` if the
+// table lacks an earlier unacknowledged entry.
 static int64_t lag_from_lease_queue(const struct broker_subscription *subscription, int64_t end,
-                                    int64_t bound) {
+                                    int64_t offsets) {
     const struct lease_queue *queue = lease_queue_of(subscription);
+    const uint64_t backlog = broker_subscription_backlog(subscription);
+    const int64_t bound = unacked_offsets_count(subscription, offsets, backlog);
     if (!queue || !queue->intake.next_ordinal) return bound;
     const struct lease_table *table = &queue->table;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(subscription->topic->log));
     uint64_t unread = last + 1 - queue->intake.next_ordinal;
-    if (broker_subscription_backlog(subscription) > table->entry_count + unread) return bound;
+    if (backlog > table->entry_count + unread) return bound;
     int64_t rest =
         broker_offsets_count_between(subscription->topic, queue->intake.next_offset, end);
-    int64_t lag = (int64_t)lease_table_count_open(table) + rest;
-    return lag < bound ? lag : bound;
+    const uint64_t open = lease_table_count_open(table);
+    const int64_t lag = (int64_t)open + rest;
+    const int64_t most = unacked_offsets_count(subscription, offsets, open + unread);
+    return lag < most ? lag : most;
 }
 
 int64_t lease_lag_count(const struct broker_subscription *subscription,
@@ -31,7 +45,7 @@ int64_t lease_lag_count(const struct broker_subscription *subscription,
         compacted < bounds->end)
         *offset = compacted;
     if (*offset < bounds->start) *offset = bounds->start;
-    int64_t bound = broker_offsets_count_between(subscription->topic, *offset, bounds->end) -
-                    (int64_t)acks->behind;
-    return lag_from_lease_queue(subscription, bounds->end, bound > 0 ? bound : 0);
+    return lag_from_lease_queue(
+        subscription, bounds->end,
+        broker_offsets_count_between(subscription->topic, *offset, bounds->end));
 }

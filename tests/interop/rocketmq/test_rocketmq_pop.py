@@ -11,6 +11,7 @@ import pulsar
 
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.rocketmq.test_rocketmq_clients import SECURED, permit
+from tests.interop.support.laggards import samples
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Message, Wire, encode_batch
@@ -405,6 +406,16 @@ class RegionsTest(unittest.TestCase):
             return len(copies) == 4 and there.wire.committed("g", "t").number("offset") > copies[2].offset
         wait_until("the position has arrived", has_arrived)
         self.assertEqual((bodies(there.take(1)), there.pop()), ([b"003"], []))
+        fill(here.wire, "t", 1)  # behind the markers that have told the position
+        offsets = wait_until("the copy has arrived", lambda: [
+            message.offset for message in there.wire.pull("other", "t").messages()][4:])
+        self.assertEqual(offsets, [4])
+        there.take(1)
+
+        def sampled(name):
+            return samples(regions[1].http, f"geminga_rocketmq_group_{name}", type="pop")
+        wait_until("the position is sampled", lambda: sampled("offset") == [3])
+        self.assertEqual(sampled("lag_messages"), [2], "the passed markers do not count as acknowledged messages")
 
 
 class RightsTest(unittest.TestCase):
