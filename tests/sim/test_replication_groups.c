@@ -279,6 +279,46 @@ Test(sim_replication, end_minus_commit_is_the_number_of_unread_records) {
     rt_arena_fini(&client.arena);
 }
 
+// Each unload closes a ledger, and each commit adds markers to the next one.
+static void marker_ledgers_add(unsigned at, int64_t offset) {
+    for (unsigned i = 0; i < 2; i++) {
+        ask(at, "PUT", PARTITION "/unload", "");
+        commit(at, offset - 1);
+        commit(at, offset);
+    }
+}
+
+static int64_t first_fetched(unsigned at, int64_t offset) {
+    INSIST(at, fetch, 11, sim_kafka_fetch(&client.arena, partition, offset),
+           responses->partitions->error_code);
+    struct rt_reader reader = rt_reader_over(response->responses->partitions->records.bytes);
+    const int64_t base = (int64_t)rt_read_be64(&reader);
+    return rt_reader_failed(&reader) ? -1 : base;
+}
+
+Test(sim_replication, ledgers_of_markers_change_no_offset_and_hide_no_record) {
+    scene_begin("ab");
+    configure("message.timestamp.type", "LogAppendTime");
+    marker_ledgers_add(EAST, COMMITTED);
+    cr_assert_eq(log_end(EAST), COMMITTED);
+    cr_assert_eq(produce(EAST, "c", NULL), COMMITTED + 1);
+    marker_ledgers_add(EAST, COMMITTED);
+    cr_expect_eq(first_fetched(EAST, COMMITTED), COMMITTED);
+    cr_expect_eq(committed(WEST)->committed_offset, COMMITTED);
+    records_delete(EAST, COMMITTED);
+    ask(EAST, "PUT", PARTITION "/unload", "");
+    pass_s(RETURN_S);
+    for (unsigned region = EAST; region <= WEST; region++) {
+        cr_expect_eq(offset_list(region, SIM_KAFKA_EARLIEST), COMMITTED);
+        cr_expect_eq(offset_list(region, 1), COMMITTED);
+        cr_expect_eq(first_fetched(region, COMMITTED), COMMITTED);
+        cr_expect_eq(committed(region)->committed_offset, COMMITTED);
+        cr_expect_eq(log_end(region), COMMITTED + 1);
+    }
+    rt_sim_free(regions.sim);
+    rt_arena_fini(&client.arena);
+}
+
 // East's log is cut behind a record that no group has read, and begins with its snapshot.
 Test(sim_replication, commit_of_the_log_start_skips_no_record_that_the_other_cluster_keeps) {
     scene_begin("ab");
@@ -301,7 +341,7 @@ static void range_check(void) {
     pass_s(SETTLE_S);
     const int64_t start = offset_list(WEST, SIM_KAFKA_EARLIEST);
     const int64_t offset = committed(WEST)->committed_offset;
-    cr_expect_geq(start, COMMITTED);
+    cr_expect_gt(start, COMMITTED, "the deletion has not put the former commit out of range");
     cr_expect_geq(offset, start, "%lld < %lld", (long long)offset, (long long)start);
     rt_sim_free(regions.sim);
     rt_arena_fini(&client.arena);
