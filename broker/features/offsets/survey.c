@@ -193,6 +193,10 @@ static void on_stamp_probed(struct managed_lookup *lookup, const struct managed_
         .end = {self->last, stamp.offset + broker_offsets_taken(&facts, &stamp)},
         .timestamp_bound = stamp.timestamp_bound};
     segments_align_to_stamp(self, self->first_offset);
+    // Markers without an offset stay below the floor, so the jump may lie between the two entries.
+    const int64_t floor = broker_leap_floor(topic);
+    if (self->into != &self->older && stamp.offset >= floor)
+        (void)broker_jumps_record(self->offsets, floor);
     broker_segments_extend(self->into, all, false);
     counting_end(self, RT_OK);
 }

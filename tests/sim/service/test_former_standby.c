@@ -5,8 +5,10 @@
 #include "broker/names/former_standby.h"
 #include "broker/features/former_standby/record.h"
 #include "broker/features/offsets/offsets.h"
+#include "broker/features/replication/markers.h"
 #include "broker/features/replication/positions/group_state.h"
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/topic/marker_entry.h"
 #include "tests/sim/service/fetching.h"
 
 #define RECORD_PATH BROKER_STANDBY_PATH "/public/default"
@@ -147,6 +149,59 @@ Test(sim_former_standby, the_mode_ends_once_and_a_due_leap_is_made_once) {
     cr_expect(member(record, "forcedEpoch") == 100 && member(record, "pastBeats") == 7);
     cr_expect(json_is_true(json_object_get(record, "isPeerAway")));
     json_decref(record);
+    end();
+}
+
+static void on_stored(struct broker_publish *stored, rt_err err) {
+    (void)stored;
+    on_op(NULL, err);
+}
+
+// Stores a message if the step has a value, and otherwise a marker of replication.
+static void entry_publish(void *argument) {
+    static const struct broker_producer_events events = {0};
+    static struct broker_producer sender;
+    static struct broker_publish request;
+    struct broker_topic *loaded = argument;
+    struct broker_entry_facts facts;
+    struct rt_buf bytes = {0};
+    sender = (struct broker_producer){.events = &events,
+                                      .name = RT_BYTES_LITERAL(BROKER_MARKER_PRODUCER),
+                                      .is_unnumbered = true,
+                                      .topic = loaded,
+                                      .state = BROKER_PRODUCER_IN};
+    request = (struct broker_publish){0};
+    rt_list_init(&sender.link);
+    rt_list_init(&sender.publishes);
+    const struct proto_pulsar_metadata metadata = {.producer_name = sender.name,
+                                                   .publish_time = cluster_now_ms(),
+                                                   .marker_type = REPLICATION_SNAPSHOT,
+                                                   .has_marker_type = !step.value};
+    struct rt_writer w = rt_writer_into(&bytes);
+    proto_pulsar_entry_encode(&metadata, RT_BYTES(NULL, 0), &w);
+    struct rt_slice entry = rt_slice_copy(rt_loop_slabs(loaded->loop), NULL, rt_buf_bytes(&bytes));
+    cr_assert_eq(broker_entry_facts(rt_slice_bytes(entry), &facts), RT_OK);
+    broker_producer_publish(&sender, &request, &facts, entry, on_stored);
+    rt_slice_drop(&entry);
+    rt_buf_fini(&bytes);
+}
+
+// The crash comes before the topic's record has the jump. The first entry behind the frontier is
+// the second marker, which lies below the jump.
+Test(sim_former_standby, a_leap_behind_a_marker_is_no_lag_after_a_crash) {
+    BEGIN(KEEPS_ALL);
+    cr_assert_eq(end_offset(), 0);
+    publish("a b c");
+    step_run(property_set, "geminga.promoted", "100 1:2");
+    upgrade(PROMOTED);
+    cr_assert_eq(end_offset(), 3);
+    step_run(entry_publish, NULL, NULL);
+    cr_assert_eq(end_offset(), 3);
+    step_run(entry_publish, NULL, NULL);
+    step_run(entry_publish, NULL, "message");
+    crash();
+    cr_expect_eq(end_offset(), FIRST_OF(100) + 1);
+    cr_expect_eq(broker_offsets_count_between(topic(), 0, step.bounds.end), 4);
     end();
 }
 
