@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "broker/features/replication/positions/lacks.h"
 #include "broker/features/replication/replication.h"
 #include "broker/topic/topic.h"
 #include "runtime/accounts/quota.h"
@@ -436,17 +437,22 @@ static bool is_producer_ready(struct broker_feature *feature,
     if (has_adds_of_gone_producers(self)) return false;
     if (!sender || !sender->source || sender->stored < 0) return true;
     const struct proto_ml_position last = {sender->stored_ledger, sender->stored};
-    return broker_replication_admit_producer(producer, last, sender->source->stored.ledger_ms);
+    const struct broker_source_ledger *ledger =
+        broker_source_ledgers_find(&sender->source->ledgers, last.ledger);
+    if (ledger)
+        return broker_replication_admit_producer(producer, last, ledger->date_ms, ledger->date_ms);
+    return broker_replication_admit_producer(producer, last, 0, sender->source->stored.ledger_ms);
 }
 
 static void on_producer_added(struct broker_feature *feature, struct broker_producer *producer) {
     struct broker_dedup *self = dedup_of(feature);
     if (self->state != BROKER_DEDUP_ON) return;
     sender_hold(self, producer);
-    const struct broker_dedup_producer *sender = producer_state_of(self, producer)->sender;
+    struct broker_dedup_producer *sender = producer_state_of(self, producer)->sender;
     if (sender && !producer->is_replicator) producer->last_sequence = sender->stored;
     if (!sender || !sender->source) return;
-    sender->source->is_continuous = sender->source->has_new_log = false;
+    broker_dedup_producer_connect(sender,
+                                  replication_property_of(producer, REPLICATION_LOG_PROPERTY));
 }
 
 static void on_producer_removed(struct broker_feature *feature, struct broker_producer *producer) {

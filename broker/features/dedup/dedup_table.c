@@ -1,8 +1,10 @@
 #include "broker/names/internal_clients.h"
 #include "broker/features/dedup/dedup_table.h"
+#include "proto/decimal.h"
 #include "runtime/text/suffix.h"
 
 #include <assert.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -126,6 +128,23 @@ static bool is_in_gap(const struct broker_dedup_source *source,
                                    (struct proto_ml_position){ids->ledger, ids->last});
 }
 
+// A snapshot of an earlier release has no ledgers. Then only the position and the dates decide.
+void broker_dedup_producer_connect(struct broker_dedup_producer *sender, struct rt_bytes log) {
+    struct broker_dedup_source *source = sender->source;
+    if (!source) return;
+    const struct proto_ml_position stored = {sender->stored_ledger, sender->stored};
+    source->is_continuous = source->has_new_log = false;
+    source->is_matched = broker_source_ledgers_find(&source->ledgers, stored.ledger) &&
+                         broker_source_ledgers_match(&source->ledgers, log, &source->matched) &&
+                         broker_source_is_before(source->matched, stored);
+}
+
+static bool is_behind_match(const struct broker_dedup_source *source,
+                            const struct broker_sequence_ids *ids) {
+    return source->is_matched &&
+           is_sequence_above(ids->ledger, ids->last, source->matched.ledger, source->matched.entry);
+}
+
 static void gone_gaps_clear(struct broker_dedup_source *source,
                             const struct broker_source_history *history) {
     const struct proto_ml_position start = {INT64_MIN, INT64_MIN};
@@ -180,6 +199,9 @@ static bool replicated_entry_record_stored(struct broker_dedup_producer *sender,
         {sender->stored_ledger, sender->stored}, {ids->ledger, ids->last}, BROKER_GAP_UNKNOWN};
     bool may_follow_gap = resume_point_update(source, ids);
     gone_gaps_clear(source, &ids->history);
+    broker_source_ledgers_record(&source->ledgers,
+                                 (struct broker_source_ledger){passed.before, ids->dates.ledger_ms},
+                                 sender->stored_ledger);
     if (is_in_gap(source, ids)) {
         broker_source_gaps_fill(&source->gaps, passed.before, may_follow_gap);
         return false;
@@ -233,7 +255,8 @@ static bool is_new(const struct broker_dedup_producer *sender,
     const struct broker_source_dates dates = {ids->dates.ledger_ms,
                                               ids->is_stand_in ? 0 : ids->dates.publish_ms};
     return is_above_highest_sent(ids, sender) ||
-           (source && (is_in_gap(source, ids) || is_newer(&dates, &source->sent)));
+           (source && (is_in_gap(source, ids) || is_behind_match(source, ids) ||
+                       is_newer(&dates, &source->sent)));
 }
 
 bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,
@@ -377,6 +400,35 @@ static struct rt_bytes own_property_name(struct rt_arena *arena, struct rt_bytes
     return name_with(arena, name, suffix);
 }
 
+// Each of the source's ledgers is the number NAME_L<id>_<date>, with its highest stored entry.
+static const char source_ledger_infix[] = "_L";
+
+static struct proto_ml_number source_ledger_save(const struct broker_source_ledger *ledger,
+                                                 struct rt_bytes name, struct rt_arena *arena) {
+    char suffix[48];
+    snprintf(suffix, sizeof(suffix), "%s%" PRId64 "_%" PRIu64, source_ledger_infix,
+             ledger->last.ledger, ledger->date_ms);
+    return (struct proto_ml_number){name_with(arena, name, suffix), ledger->last.entry};
+}
+
+// Ignores any other number.
+static void source_ledger_load(struct broker_dedup_producer *sender,
+                               struct proto_ml_number number) {
+    if (!rt_bytes_starts_with(number.name, RT_BYTES(sender->name, sender->name_size))) return;
+    struct rt_bytes rest = rt_bytes_skip(number.name, sender->name_size);
+    if (!rt_bytes_starts_with(rest, rt_bytes_of(source_ledger_infix))) return;
+    rest = rt_bytes_skip(rest, strlen(source_ledger_infix));
+    const uint8_t *end = rest.size ? memchr(rest.data, '_', rest.size) : NULL;
+    if (!end) return;
+    const size_t size = (size_t)(end - rest.data);
+    int64_t id, date_ms;
+    if (!proto_decimal_read(RT_BYTES(rest.data, size), &id) ||
+        !proto_decimal_read(rt_bytes_skip(rest, size + 1), &date_ms))
+        return;
+    const struct broker_source_ledger ledger = {{id, number.value}, (uint64_t)date_ms};
+    broker_source_ledgers_record(&sender->source->ledgers, ledger, sender->stored_ledger);
+}
+
 // Returns how many numbers were written.
 static size_t source_state_save(const struct broker_dedup_producer *sender, struct rt_arena *arena,
                                 struct proto_ml_number *numbers) {
@@ -396,8 +448,10 @@ static size_t source_state_save(const struct broker_dedup_producer *sender, stru
     }
     if (source->tells_history) kinds |= TELLS_HISTORY;
     if (kinds) numbers[count++].value = kinds;
-    for (size_t i = 0; i < count; i++)
-        numbers[i].name = own_property_name(arena, RT_BYTES(sender->name, sender->name_size), i);
+    const struct rt_bytes name = RT_BYTES(sender->name, sender->name_size);
+    for (size_t i = 0; i < count; i++) numbers[i].name = own_property_name(arena, name, i);
+    for (unsigned i = 0; i < source->ledgers.count; i++)
+        numbers[count++] = source_ledger_save(&source->ledgers.items[i], name, arena);
     return count;
 }
 
@@ -430,7 +484,7 @@ static bool split_load(struct broker_dedup_table *sequences, struct proto_ml_num
 const struct proto_ml_number *broker_dedup_table_save(const struct broker_dedup_table *sequences,
                                                       struct rt_arena *arena, size_t *count) {
     size_t room = (size_t)3 * HASH_COUNT(sequences->senders) +
-                  SOURCE_NUMBERS_MAX * count_replicators(sequences);
+                  (SOURCE_NUMBERS_MAX + BROKER_SOURCE_LEDGERS_MAX) * count_replicators(sequences);
     struct proto_ml_number *numbers = rt_arena_zero(arena, room, sizeof(*numbers));
     size_t bytes = 0;
     *count = 0;
@@ -481,6 +535,7 @@ static void source_load(struct broker_dedup_producer *sender, const struct proto
         source_properties_read(numbers, count, RT_BYTES(sender->name, sender->name_size), values);
     *source = (struct broker_dedup_source){.is_undated = found < DATE_NUMBERS};
     if (source->is_undated) return;
+    for (size_t i = 0; i < count; i++) source_ledger_load(sender, numbers[i]);
     source->sent = source->stored =
         (struct broker_source_dates){(uint64_t)values[0], (uint64_t)values[1]};
     uint64_t kinds = (found - DATE_NUMBERS) % GAP_NUMBERS == 1 ? (uint64_t)values[found - 1] : 0;

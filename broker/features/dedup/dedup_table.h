@@ -19,7 +19,8 @@
 // or reinstalled source reuses positions. So an entry is a duplicate only if, in addition, neither
 // its publish time nor its ledger's creation time (which only Geminga sends) is newer than those of
 // all stored entries. A newer entry restarts the count at its position. Entries in gaps
-// (source_gaps.h) are not duplicates either.
+// (source_gaps.h) are not duplicates either, nor are those behind the last entry that this topic is
+// known to have of the replicator's present log (source_ledgers.h).
 //
 // Producer names use memory for as long as they are known. Above the limits, names without
 // connected producers are forgotten, the least recently used first.
@@ -27,6 +28,7 @@
 #define GEMINGA_BROKER_FEATURES_DEDUP_DEDUP_TABLE_H
 
 #include "broker/features/dedup/source_gaps.h"
+#include "broker/features/dedup/source_ledgers.h"
 #include "broker/topic/pieces.h"
 #include "proto/pulsar/pulsar.h"
 #include "runtime/hash.h"
@@ -41,9 +43,12 @@ struct broker_source_dates {
 struct broker_dedup_source {
     struct broker_source_dates sent, stored, former;
     struct broker_source_gaps gaps;
+    struct broker_source_ledgers ledgers;
+    struct proto_ml_position matched;       // is_matched: later entries of this connection are new
     struct broker_source_history history;   // the last that it has told
     struct broker_source_history resuming;  // that of the first message of its connection
     struct proto_ml_position resumed;       // is_continuous: it has left nothing out since this one
+    bool is_matched;
     bool tells_history;      // so entries without one are not the first of a connection
     bool has_reported_loss;  // for the caller
     bool is_undated;         // loaded from a snapshot without dates
@@ -111,6 +116,8 @@ struct broker_dedup_producer *broker_dedup_producer_hold(struct broker_dedup_tab
 void broker_dedup_producer_drop(struct broker_dedup_table *sequences,
                                 struct broker_dedup_producer *sender, uint64_t now_ms);
 
+// Called when a replicator connects. `log` is its description of its log, or empty.
+void broker_dedup_producer_connect(struct broker_dedup_producer *sender, struct rt_bytes log);
 // Returns false if the entry is a duplicate. Otherwise it counts as pending until
 // broker_dedup_producer_complete.
 bool broker_dedup_producer_admit(struct broker_dedup_producer *sender,

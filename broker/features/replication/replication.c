@@ -13,6 +13,7 @@
 #include "broker/features/replication/replicator_private.h"
 #include "broker/features/replication/restore_hold.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/topic/queue_topic.h"
 #include "runtime/log.h"
 #include "runtime/backoff.h"
@@ -503,11 +504,20 @@ static bool has_stored_cursor(const struct broker_topic *topic, const char *clus
     return is_found;
 }
 
+// A cluster that was rolled back uses ledger ids again. Its ledgers need dates also in topics that
+// are replicated only later, or other clusters cannot tell them from the former ones.
+static bool may_reuse_ledger_ids(const struct broker_topic *topic) {
+    const struct offload_storage *storage = topic->topics->storage->offload;
+    return offload_custody_adopted_ms(storage) ||
+           offload_custody_state(storage) != OFFLOAD_CUSTODY_HELD;
+}
+
 static void on_topic_load(struct broker_topic *topic, bool has_cursor) {
     struct replication_policy policy;
     size_t i;
     const json_t *item;
     (void)has_cursor;  // their names differ
+    if (topic->log && may_reuse_ledger_ids(topic)) managed_ledger_date_new_ledgers(topic->log);
     if (!topic->settings.replicates || is_local(topic) || !topic->name.is_persistent) return;
     if (is_shadow(topic)) return;
     managed_ledger_date_new_ledgers(topic->log);

@@ -62,10 +62,11 @@ void replication_record_swept(struct broker_subscription *subscription, uint64_t
 void replication_record_retry(struct broker_subscription *subscription, uint64_t ordinal);
 
 // Called when another cluster's replicator connects. `last` is the last message that this topic has
-// from it, and `latest_ms` the latest date of its ledgers. Returns false if the producer must wait
-// until that cluster's loss of messages is recorded; broker_topic_admit is called then.
+// from it, in a ledger with a date from `earliest_ms` to `latest_ms`. Returns false if the producer
+// must wait until that cluster's loss of messages is recorded; broker_topic_admit is called then.
 bool broker_replication_admit_producer(const struct broker_producer *producer,
-                                       struct proto_ml_position last, uint64_t latest_ms);
+                                       struct proto_ml_position last, uint64_t earliest_ms,
+                                       uint64_t latest_ms);
 
 // Discards the pending snapshot of replicated subscriptions. Called when a stored marker may be a
 // reply to it, but this topic lacks earlier messages of that cluster, which no local consumer can

@@ -278,6 +278,15 @@ static struct proto_pulsar_property property_with_value_true(const char *key) {
     return (struct proto_pulsar_property){rt_bytes_of(key), RT_BYTES_LITERAL("true")};
 }
 
+static void log_describe(const struct broker_replicator *self, struct rt_buf *text) {
+    const struct proto_ml_position next = broker_position_of(
+        managed_ledger_spans(self->topic->log), broker_subscription_acks(self->cursor)->done + 1);
+    const int64_t backlog =
+        next.ledger > self->confirmed.ledger ? next.ledger : self->confirmed.ledger;
+    replication_log_describe(self->topic, replication_last_offered_position(self->cursor->cursor),
+                             backlog, text);
+}
+
 // With `expects_topic` the producer does not create a missing remote topic, which must have been
 // deleted since the comparison. The next attempt creates it as a copy, so that deleting this topic
 // removes it, too.
@@ -287,9 +296,7 @@ static void producer_open(struct broker_replicator *self, bool expects_topic) {
     rt_buf_print(&name, REPLICATION_CURSOR_PREFIX "%s-->%s", self->topic->topics->spaces.cluster,
                  self->cluster);
     rt_buf_append(&name, RT_BYTES("", 1));
-    if (self->cursor->cursor)
-        replication_log_describe(self->topic,
-                                 replication_last_offered_position(self->cursor->cursor), &log);
+    if (self->cursor->cursor) log_describe(self, &log);
     struct proto_pulsar_property properties[3];
     size_t count = 0;
     if (expects_topic) properties[count++] = property_with_value_true(REPLICATION_EXPECTS_TOPIC);

@@ -26,6 +26,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     struct report_item item;
     rt_err err = report_open(&reader, RT_BYTES(data, size));
     while (!err && !(err = report_next(&reader, &item))) item_check(&item);
-    (void)replication_log_has_position(RT_BYTES(data, size), (struct proto_ml_position){9, 3}, 500);
+    (void)replication_log_has_position(RT_BYTES(data, size), (struct proto_ml_position){9, 3}, 100,
+                                       500);
     return 0;
 }

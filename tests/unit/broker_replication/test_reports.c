@@ -101,7 +101,7 @@ Test(broker_reports, items_that_make_no_sense_are_refused) {
 
 static bool has(const char *log, int64_t ledger, int64_t entry) {
     return replication_log_has_position(rt_bytes_of(log), (struct proto_ml_position){ledger, entry},
-                                        500);
+                                        0, 500);
 }
 
 Test(broker_reports, restored_log_lacks_what_it_has_sent_since) {
@@ -113,4 +113,13 @@ Test(broker_reports, restored_log_lacks_what_it_has_sent_since) {
     cr_expect_not(has(log, 12, 0), "the id is used again");
     cr_expect_not(has("-1 -1 ", 0, 0), "it is installed anew");
     cr_expect(has("", 7, 10), "an older broker describes nothing");
+}
+
+Test(broker_reports, log_of_a_newer_backup_lacks_what_an_older_one_has_sent_since) {
+    const struct proto_ml_position last = {7, 2};
+    cr_expect(replication_log_has_position(rt_bytes_of("7 9 7 300 10 9 400 1 "), last, 300, 300));
+    cr_expect(replication_log_has_position(rt_bytes_of("9 0 9 400 1 "), last, 300, 300));
+    cr_expect_not(replication_log_has_position(rt_bytes_of("4 0 7 200 10 "), last, 300, 300));
+    cr_expect_not(replication_log_has_position(rt_bytes_of("7 9 7 200 10 "), last, 300, 300));
+    cr_expect_not(replication_log_has_position(rt_bytes_of("9 0 9 200 1 "), last, 300, 300));
 }

@@ -218,7 +218,9 @@ Test(broker_dedup_table, positions_of_a_replicator_are_compared_by_ledger_first)
     broker_dedup_producer_complete(sender, &ids, false);  // after a failure it may come again
     cr_expect(sender->sent_ledger == 3 && sender->sent == 9);
     const struct proto_ml_number *numbers = broker_dedup_table_save(&sequences, &arena, &count);
-    cr_assert_eq(count, 4);  // Pulsar's two, and the dates
+    cr_assert_eq(count, 5);  // Pulsar's two, the dates, and the ledger
+    cr_expect(rt_bytes_equal(numbers[4].name, RT_BYTES_LITERAL("pulsar.repl.A-->B_L3_0")) &&
+              numbers[4].value == 9);
     cr_expect(rt_bytes_equal(numbers[0].name, RT_BYTES_LITERAL("pulsar.repl.A-->B_LID")));
     cr_expect(rt_bytes_equal(numbers[1].name, RT_BYTES_LITERAL("pulsar.repl.A-->B_EID")));
     cr_expect(numbers[0].value == 3 && numbers[1].value == 9);

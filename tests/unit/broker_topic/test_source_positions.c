@@ -180,3 +180,45 @@ Test(broker_source_positions, a_gap_without_messages_ends_when_a_reset_goes_thro
               !stores(at(4, 5, 100, 1)));
     cr_expect(!broker_dedup_producer_lacks_messages(sender));
 }
+
+// A replicator connects to the next owner, and describes its log.
+static void connects(const char *log) {
+    reload(SIZE_MAX);
+    broker_dedup_producer_connect(sender, rt_bytes_of(log));
+}
+
+Test(broker_source_positions, the_backlog_of_a_newer_backup_is_stored_once_after_an_older_one_ran) {
+    cr_assert(stores(at(4, 0, 100, 1)) && stores(at(7, 0, 300, 1)) && stores(at(7, 1, 300, 1)) &&
+              stores(at(7, 2, 300, 1)));
+    connects("4 0 4 100 2 7 200 2 ");
+    cr_expect(!stores(at(4, 0, 100, 1)) && stores(at(4, 1, 100, 1)) && stores(at(7, 0, 200, 1)));
+    connects("7 1 4 100 2 7 200 2 ");
+    cr_expect(!stores(at(4, 1, 100, 1)) && !stores(at(7, 0, 200, 1)) && stores(at(7, 1, 200, 1)));
+}
+
+Test(broker_source_positions, a_failed_write_does_not_turn_an_unsent_backlog_into_copies) {
+    const struct broker_sequence_ids first = at(7, 0, 200, 1);
+    cr_assert(stores(at(7, 0, 300, 1)) && stores(at(7, 1, 300, 1)));
+    connects("4 0 7 200 2 ");
+    cr_assert(broker_dedup_producer_admit(sender, &first));
+    broker_dedup_producer_complete(sender, &first, false);
+    cr_expect(stores(at(7, 1, 200, 1)));
+}
+
+Test(broker_source_positions, a_backlog_consists_of_copies_as_long_as_its_last_ledger_is_known) {
+    for (int64_t id = 1; id <= BROKER_SOURCE_LEDGERS_MAX + 2; id++)
+        cr_assert(stores(at(id, 0, (uint64_t)id * 100, 1)));
+    connects("-1 -1 1 100 1 2 200 1 3 300 1 ");
+    cr_expect(!stores(at(1, 0, 100, 1)) && !stores(at(3, 0, 300, 1)));
+    connects("");
+    cr_expect(!stores(at(1, 0, 100, 1)), "the source describes nothing");
+    connects("-1 -1 1 100 1 2 200 1 ");
+    cr_expect(stores(at(1, 0, 100, 1)));
+}
+
+Test(broker_source_positions, a_snapshot_without_ledgers_makes_no_copies) {
+    cr_assert(stores(at(4, 0, 100, 1)));
+    reload(4);
+    broker_dedup_producer_connect(sender, RT_BYTES_LITERAL("-1 -1 4 100 1 "));
+    cr_expect(!stores(at(4, 0, 100, 1)));
+}

@@ -1,6 +1,6 @@
 // A log is described by a list of numbers, each followed by a space. First come ledger and entry of
-// the last message offered to the other cluster, then id, date and entry count of each ledger from
-// there on.
+// the last message offered to the other cluster, then id, date and entry count of ledgers, in
+// ascending order. Those before the first one have no unconfirmed messages.
 #include "broker/features/replication/positions/lacks.h"
 
 #include <inttypes.h>
@@ -23,25 +23,34 @@
 // never had.
 #define MISSED "geminga.missed"
 
-enum { LEDGERS_MAX = 16 };  // at each end
+enum {
+    LEDGERS_MAX = 16,          // from the last offered message on, and at the end
+    BACKLOG_LEDGERS_MAX = 512  // far below the 64 KiB that a producer's properties may have
+};
 
 static const int64_t yes = 1;
 
-// Lists the ledgers from `offered` on, at most LEDGERS_MAX at each end. The last message that the
-// other cluster has is near `offered`. It is near the log's end if a crash has moved the cursor
-// back over ledgers of replicated entries.
+// The last message that the other cluster has is near `offered`. It is near the log's end if a
+// crash has moved the cursor back over ledgers of replicated entries, and further into the backlog
+// if the crash came before the cursor had stored `offered`.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
-                              struct rt_buf *text) {
+                              int64_t backlog, struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
-    unsigned count = 0;
+    unsigned from_offered = 0, from_backlog = 0;
     rt_buf_print(text, "%" PRId64 " %" PRId64 " ", offered.ledger, offered.entry);
     for (size_t i = 0; i < spans->count; i++) {
-        if (count == LEDGERS_MAX && spans->count - i > LEDGERS_MAX) i = spans->count - LEDGERS_MAX;
+        if (from_offered >= LEDGERS_MAX && from_backlog >= BACKLOG_LEDGERS_MAX &&
+            spans->count - i > LEDGERS_MAX)
+            i = spans->count - LEDGERS_MAX;
         const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
-        if (span->ledger < offered.ledger || !span->entries) continue;
-        rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
-                     managed_ledger_date_of(topic->log, span->ledger), span->entries);
-        count++;
+        if (!span->entries) continue;
+        const bool is_offered = span->ledger >= offered.ledger, is_open = span->ledger >= backlog;
+        from_offered += is_offered;
+        from_backlog += is_open;
+        if ((is_offered && (from_offered <= LEDGERS_MAX || spans->count - i <= LEDGERS_MAX)) ||
+            (is_open && from_backlog <= BACKLOG_LEDGERS_MAX))
+            rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
+                         managed_ledger_date_of(topic->log, span->ledger), span->entries);
     }
 }
 
@@ -53,21 +62,32 @@ static bool number_parse(struct rt_bytes *text, int64_t *number) {
     return proto_decimal_read(digits, number);
 }
 
+bool replication_log_open(struct rt_bytes *text, struct proto_ml_position *offered) {
+    return number_parse(text, &offered->ledger) && number_parse(text, &offered->entry);
+}
+
+bool replication_log_next(struct rt_bytes *text, struct replication_log_ledger *ledger) {
+    int64_t date_ms;
+    if (!number_parse(text, &ledger->id) || !number_parse(text, &date_ms)) return false;
+    ledger->date_ms = (uint64_t)date_ms;
+    return number_parse(text, &ledger->entries);
+}
+
 bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position position,
-                                  uint64_t latest_ms) {
+                                  uint64_t earliest_ms, uint64_t latest_ms) {
     struct proto_ml_position offered;
-    int64_t ledger, date_ms, entries;
-    if (!number_parse(&text, &offered.ledger) || !number_parse(&text, &offered.entry) ||
-        broker_position_compare(offered, position) >= 0)
-        return true;
+    struct replication_log_ledger ledger;
+    if (!replication_log_open(&text, &offered)) return true;
     while (text.size) {
-        if (!number_parse(&text, &ledger) || !number_parse(&text, &date_ms) ||
-            !number_parse(&text, &entries))
-            return true;
-        if (ledger == position.ledger)
-            return position.entry < entries && (uint64_t)date_ms <= latest_ms;
+        if (!replication_log_next(&text, &ledger)) return true;
+        if (ledger.id == position.ledger)
+            return position.entry < ledger.entries && ledger.date_ms >= earliest_ms &&
+                   ledger.date_ms <= latest_ms;
+        // In one log, a ledger with a higher id is not older.
+        if (ledger.id > position.ledger && ledger.date_ms && ledger.date_ms < earliest_ms)
+            return false;
     }
-    return false;
+    return broker_position_compare(offered, position) >= 0;
 }
 
 static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {
@@ -123,13 +143,14 @@ struct broker_subscription *replication_cursor_of(const struct broker_producer *
 
 struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
                                                           struct proto_ml_position last,
+                                                          uint64_t earliest_ms,
                                                           uint64_t latest_ms) {
     const struct broker_topic *topic = producer->topic;
     struct broker_subscription *cursor = replication_cursor_of(producer);
     if (!cursor) return NULL;
     const struct proto_ml_position noted = replication_cursor_position(cursor->cursor, LOST_SOURCE);
     if (replication_log_has_position(replication_property_of(producer, REPLICATION_LOG_PROPERTY),
-                                     last, latest_ms) ||
+                                     last, earliest_ms, latest_ms) ||
         (noted.ledger == last.ledger && noted.entry == last.entry))
         return NULL;
     rt_log_warn("broker",

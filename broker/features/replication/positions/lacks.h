@@ -20,13 +20,24 @@
 // The producer property in which a replicator describes its log.
 #define REPLICATION_LOG_PROPERTY "geminga.log"
 // Appends the value of REPLICATION_LOG_PROPERTY. `offered` comes from
-// replication_last_offered_position.
+// replication_last_offered_position, and the unconfirmed messages begin in the ledger `backlog`.
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
-                              struct rt_buf *text);
+                              int64_t backlog, struct rt_buf *text);
+
+struct replication_log_ledger {
+    int64_t id, entries;
+    uint64_t date_ms;
+};
+
+// These read a description, and advance `text`. They return false at its end, or if it is
+// malformed. Pure.
+bool replication_log_open(struct rt_bytes *text, struct proto_ml_position *offered);
+bool replication_log_next(struct rt_bytes *text, struct replication_log_ledger *ledger);
 // Returns whether the log that `text` describes has, or once had, the entry at `position`. The
-// entry's ledger dates from `latest_ms` or earlier. Returns true if the text is malformed. Pure.
+// entry's ledger has a date from `earliest_ms` to `latest_ms`. Returns true if the text is
+// malformed. Pure.
 bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position position,
-                                  uint64_t latest_ms);
+                                  uint64_t earliest_ms, uint64_t latest_ms);
 
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
 // For the producer of another cluster's replicator, returns our cursor for that cluster, or NULL.
@@ -43,7 +54,7 @@ void replication_lacks_record_cursor(struct broker_subscription *cursor);
 // those of broker_replication_admit_producer.
 struct broker_subscription *replication_lacks_record_loss(const struct broker_producer *producer,
                                                           struct proto_ml_position last,
-                                                          uint64_t latest_ms);
+                                                          uint64_t earliest_ms, uint64_t latest_ms);
 // Called when another cluster has just created the subscription.
 void replication_lacks_record_creation(struct broker_subscription *subscription);
 

@@ -326,10 +326,12 @@ static void loss_store(struct positions *self, struct broker_subscription *curso
 // A loss is stored before the replicator is admitted, since the next message of a restored cluster
 // would hide it.
 bool broker_replication_admit_producer(const struct broker_producer *producer,
-                                       struct proto_ml_position last, uint64_t latest_ms) {
+                                       struct proto_ml_position last, uint64_t earliest_ms,
+                                       uint64_t latest_ms) {
     struct positions *self = positions_of(producer->topic);
     if (!self) return true;
-    struct broker_subscription *cursor = replication_lacks_record_loss(producer, last, latest_ms);
+    struct broker_subscription *cursor =
+        replication_lacks_record_loss(producer, last, earliest_ms, latest_ms);
     if (cursor) loss_store(self, cursor);
     return !self->loss_flushes;
 }
