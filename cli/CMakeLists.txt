@@ -37,7 +37,7 @@ gem_program(geminga ""
     perf/mqtt_device.c perf/mqtt_fleet.c perf/mqtt_run.c perf/mqtt_traffic.c perf/perf_mqtt.c
     perf/amqp_client.c perf/amqp_replies.c perf/amqp_run.c perf/amqp_traffic.c perf/perf_amqp.c perf/perf_load.c
     perf/canary_brokers.c perf/canary_checks.c perf/canary_count.c perf/canary_probe.c perf/perf_canary.c
-    region/cmd_export.c region/export_topic.c
+    region/cmd_export.c region/export_ledger.c region/export_sessions.c region/export_topic.c
     region/cmd_region.c region/region.c
     region/cmd_status.c region/status_view.c
     region/cmd_standby.c region/cmd_switch.c region/cmd_promote.c

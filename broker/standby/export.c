@@ -9,6 +9,7 @@
 #include <stdlib.h>
 
 #include "broker/backup/tree.h"
+#include "broker/features/compaction/ownership.h"
 #include "broker/names/topic.h"
 #include "broker/records/properties.h"
 #include "broker/standby/changes.h"
@@ -148,11 +149,13 @@ static struct front topic_ledger_bounds_find(const struct survey *self, const ch
                           json_integer_value(json_array_get(pair, 1))};
 }
 
-static void ledger_add_to_log_list(struct survey *self, const char *name, int64_t id,
-                                   int64_t first) {
+// Returns the ledger's row.
+static json_t *ledger_add_to_log_list(struct survey *self, const char *name, int64_t id,
+                                      int64_t first) {
+    json_t *row = json_pack("[I, I]", (json_int_t)id, (json_int_t)first);
     if (!json_object_get(self->logs, name)) json_object_set_new(self->logs, name, json_array());
-    json_array_append_new(json_object_get(self->logs, name),
-                          json_pack("[I, I]", (json_int_t)id, (json_int_t)first));
+    json_array_append_new(json_object_get(self->logs, name), row);
+    return row;
 }
 
 static bool is_on_bookies(struct survey *self, int64_t id) {
@@ -177,6 +180,29 @@ static bool is_ledger_created_after_fork(const struct survey *self, const struct
     return node->stat.czxid > self->promoted.fork_zxid;
 }
 
+// A compacted ledger from after the fork may have the only copy of messages beyond it.
+static void compacted_plan_add(struct survey *self, const struct proto_ledger_metadata *metadata,
+                               int64_t id) {
+    struct rt_buf full = {0}, managed = {0};
+    struct broker_name topic;
+    if (!rt_bytes_equal(managed_custom_value(metadata, "component"),
+                        RT_BYTES_LITERAL(BROKER_COMPACTED_COMPONENT)))
+        return;
+    broker_name_complete(managed_custom_value(metadata, BROKER_COMPACTED_TOPIC_KEY), &full);
+    if (broker_name_parse(rt_buf_bytes(&full), &topic)) {
+        TEXT_ADD(self, lost, "the compacted ledger %" PRId64 ": it names no topic", id);
+    } else {
+        broker_name_to_managed_ledger(&topic, &managed);
+        const char *name = rt_arena_text(&self->scratch, rt_buf_bytes(&managed));
+        const struct front front = topic_ledger_bounds_find(self, name);
+        json_array_append_new(
+            ledger_add_to_log_list(self, name, id, 0),
+            json_pack("[I, I]", (json_int_t)front.ledger, (json_int_t)front.newest));
+    }
+    rt_buf_fini(&full);
+    rt_buf_fini(&managed);
+}
+
 // Takes the topic from the ledger's own metadata, so ledgers that were trimmed but not deleted are
 // found, too.
 static void ledger_plan_add(struct survey *self, const struct backup_node *node, int64_t id) {
@@ -191,6 +217,8 @@ static void ledger_plan_add(struct survey *self, const struct backup_node *node,
         return;
     }
     const char *name = log_name(&metadata, &self->scratch);
+    if (!name && is_ledger_created_after_fork(self, node, id))
+        compacted_plan_add(self, &metadata, id);
     if (!name) return;
     if (metadata.state == PROTO_LEDGER_CLOSED && first > metadata.last_entry) first = -1;
     ledger_add_to_log_list(self, name, id, first);
@@ -216,7 +244,7 @@ static void logs_finish(struct survey *self) {
             lacks_front &=
                 json_integer_value(json_array_get(json_array_get(ledgers, i), 0)) != front;
         for (size_t i = 0; i < json_array_size(ledgers); i++)
-            json_array_append_new(json_array_get(ledgers, i), json_boolean(lacks_front));
+            json_array_insert_new(json_array_get(ledgers, i), 2, json_boolean(lacks_front));
         if (!has_entries_beyond_fork(ledgers)) json_object_del(self->logs, name);
     }
 }
@@ -298,6 +326,15 @@ static void node_plan_add(struct survey *self, const struct backup_node *node) {
         TEXT_ADD(self, changed, "%s/*", node->path);
 }
 
+static json_t *ends_json(struct survey *self) {
+    const struct ledger_cut_end *ends = (const void *)self->ends.data;
+    json_t *object = json_object();
+    for (size_t i = 0; i < self->ends.size / sizeof(*ends); i++)
+        json_object_set_new(object, rt_arena_print(&self->scratch, "%" PRId64, ends[i].id),
+                            json_integer(ends[i].last_entry));
+    return object;
+}
+
 static json_t *plan_build(struct survey *self) {
     self->logs = json_object();
     self->lost = json_array();
@@ -313,10 +350,11 @@ static json_t *plan_build(struct survey *self) {
         rt_arena_clear(&self->scratch);
     }
     logs_finish(self);
-    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "pair", (json_int_t)self->promoted.pair,
-                     "epoch", (json_int_t)self->promoted.epoch, "forkMs",
-                     (json_int_t)self->promoted.fork_ms, "logs", self->logs, "lost", self->lost,
-                     "lacking", self->lacking, "changed", self->changed);
+    return json_pack("{s:I, s:I, s:I, s:o, s:o, s:o, s:o, s:o}", "pair",
+                     (json_int_t)self->promoted.pair, "epoch", (json_int_t)self->promoted.epoch,
+                     "forkMs", (json_int_t)self->promoted.fork_ms, "logs", self->logs, "lost",
+                     self->lost, "lacking", self->lacking, "changed", self->changed, "ends",
+                     ends_json(self));
 }
 
 // A standalone ignores the markers: one may be from its previous process, whose session has not

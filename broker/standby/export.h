@@ -10,7 +10,9 @@
 //           forkMs   the time of the cut; with `pair` and `epoch` it identifies the fork
 //           logs     for each managed ledger that may have entries beyond the fork, its ledgers on
 //                    the bookies and its offloaded ones from the front on, as [id, first entry
-//                    beyond the fork or -1, whether the front is gone]
+//                    beyond the fork or -1, whether the front is gone]. A compacted ledger from
+//                    after the fork has a fourth member: [the front, the newest ledger at the cut]
+//           ends     for each ledger that was open at the cut, its last entry there
 //           lost     a text for each ledger or record that cannot be read
 //           lacking  has a member for each managed ledger that `lost` is about
 //           changed  the paths that have changed; "PATH/*" if children were created or deleted

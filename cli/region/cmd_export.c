@@ -1,7 +1,6 @@
 // `geminga region export`: saves what a fenced cluster stores beyond the fork, the cut at which its
 // standby was promoted. README.md has the layout of the folder.
 #include <inttypes.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,11 +11,12 @@
 #include "runtime/digest/sha256.h"
 #include "runtime/text/suffix.h"
 
-enum { FLUSH_BYTES = 1 << 20, STEM_MAX = 150, STEM_HASH_BYTES = 10, GAPS_SHOWN = 20 };
+enum { FLUSH_BYTES = 1 << 20, STEM_MAX = 150, STEM_HASH_BYTES = 10 };
 
 #define GAPS_FILE "not-exported.txt"
 
-static const char *const folders[EXPORT_KINDS] = {"messages", "uncommitted", "aborted", "delayed"};
+static const char *const folders[EXPORT_KINDS] = {"messages", "uncommitted", "aborted", "delayed",
+                                                  "older"};
 
 // FILES
 
@@ -142,40 +142,12 @@ static bool export_folder_claim(struct export *self, const json_t *plan) {
     return !self->has_failed;
 }
 
-// GAPS AND REQUESTS
-
-void export_gap_report(struct export *self, const char *format, ...) {
-    char text[BROKER_NAME_MAX + 2 * RT_WHY_SIZE];
-    va_list arguments;
-    va_start(arguments, format);
-    vsnprintf(text, sizeof(text), format, arguments);
-    va_end(arguments);
-    self->has_gap = true;
-    if (json_object_get(self->gaps, text)) return;
-    json_object_set_new_nocheck(self->gaps, text, json_null());
-    if (json_object_size(self->gaps) <= GAPS_SHOWN)
-        pulsar_complain("region export", "not exported: %s", text);
-}
-
-// Only status 500 concerns a single ledger. Any other failure would recur for each, so it fails the
-// export.
-const char *export_request_send(struct export *self, const char *route, struct rt_bytes body) {
-    self->call.route = route;
-    self->call.body = body;
-    if (pair_call_send_retrying(self->run, &self->call)) return NULL;
-    if (self->call.status != 500) {
-        pair_call_complain(self->run, &self->call);
-        self->has_failed = true;
-    }
-    return self->call.why;
-}
-
 // TOPICS
 
 struct log {
-    const char *topic, *stem;  // the partitions of a topic have one stem
-    const char *managed;
-    const json_t *ledgers;
+    struct export_log log;
+    struct export_copies *copies;  // in place of ledgers; sorted before the partitions
+    const char *stem;              // the partitions of a topic have one stem
     int32_t partition;
     bool lacks_ledgers;
 };
@@ -183,43 +155,54 @@ struct log {
 static int log_compare(const void *a, const void *b) {
     const struct log *x = a, *y = b;
     const int order = strcmp(x->stem, y->stem);
+    if (!order && (x->copies || y->copies)) return !x->copies - !y->copies;
     return order ? order : (x->partition > y->partition) - (x->partition < y->partition);
 }
 
-// Managed ledgers that belong to no topic hold the brokers' own state.
-static struct log *managed_ledgers_list(struct export *self, const json_t *plan, size_t *count,
-                                        struct rt_buf *changed) {
+static void log_add(struct export *self, struct log log, struct rt_bytes full,
+                    struct rt_buf *list) {
     struct rt_arena *arena = &self->run->arena;
-    json_t *logs = json_object_get(plan, "logs");
-    const json_t *lacking = json_object_get(plan, "lacking");
-    struct log *list = rt_arena_zero(arena, json_object_size(logs) + 1, sizeof(*list));
+    struct broker_name name;
+    log.log.topic = rt_arena_text(arena, full);
+    if (broker_name_parse(full, &name))
+        return export_gap_report(self, "%s: the name is not that of a topic", log.log.topic);
+    struct rt_bytes whole = rt_bytes_skip(name.full, strlen("persistent://"));
+    while (name.partition >= 0 && whole.size && !rt_bytes_ends_with(whole, "-partition-"))
+        whole.size--;
+    if (name.partition >= 0) whole.size -= strlen("-partition-");
+    log.stem = topic_file_stem(whole, arena);
+    log.partition = name.partition;
+    rt_buf_append(list, RT_BYTES(&log, sizeof(log)));
+}
+
+// Managed ledgers that belong to no topic hold the brokers' own state.
+static void managed_ledgers_list(struct export *self, struct rt_buf *list, struct rt_buf *changed) {
+    json_t *logs = json_object_get(self->plan, "logs");
+    const json_t *lacking = json_object_get(self->plan, "lacking");
     struct rt_buf full = {0};
     const char *managed;
     const json_t *ledgers;
-    *count = 0;
     json_object_foreach(logs, managed, ledgers) {
-        struct broker_name name;
+        const struct log log = {.log = {.managed = managed, .ledgers = ledgers},
+                                .lacks_ledgers = json_object_get(lacking, managed) != NULL};
         rt_buf_clear(&full);
-        if (managed[0] == '/' || broker_name_from_managed_ledger(rt_bytes_of(managed), &full)) {
+        if (managed[0] == '/' || broker_name_from_managed_ledger(rt_bytes_of(managed), &full))
             rt_buf_print(changed, "%s\n", managed);
-        } else if (broker_name_parse(rt_buf_bytes(&full), &name)) {
-            export_gap_report(self, "%s: the name is not that of a topic", managed);
-        } else {
-            struct rt_bytes whole = rt_bytes_skip(name.full, strlen("persistent://"));
-            while (name.partition >= 0 && whole.size && !rt_bytes_ends_with(whole, "-partition-"))
-                whole.size--;
-            if (name.partition >= 0) whole.size -= strlen("-partition-");
-            list[(*count)++] = (struct log){rt_arena_text(arena, name.full),
-                                            topic_file_stem(whole, arena),
-                                            managed,
-                                            ledgers,
-                                            name.partition,
-                                            json_object_get(lacking, managed) != NULL};
-        }
+        else
+            log_add(self, log, rt_buf_bytes(&full), list);
     }
     rt_buf_fini(&full);
-    qsort(list, *count, sizeof(*list), log_compare);
-    return list;
+}
+
+// Adds the data topics of which MQTT's shards hold messages. Returns false if that has left a gap.
+static bool copies_list(struct export *self, struct rt_buf *list) {
+    const struct log *logs = (const void *)list->data;
+    self->has_gap = false;
+    for (size_t i = 0; i < list->size / sizeof(*logs); i++)
+        export_sessions_read(self, &logs[i].log);
+    for (struct export_copies *at = self->copies; at; at = export_copies_next(at))
+        log_add(self, (struct log){.copies = at}, rt_bytes_of(export_copies_topic(at)), list);
+    return !self->has_gap;
 }
 
 // A file with gaps gets a different name, so it never replaces a complete one of an earlier run.
@@ -238,26 +221,51 @@ static void topic_files_commit(struct export *self, const char *stem,
     }
 }
 
-static void topics_export(struct export *self, const json_t *plan, struct rt_buf *changed) {
-    uint64_t totals[EXPORT_KINDS] = {0};
-    size_t count;
-    const struct log *list = managed_ledgers_list(self, plan, &count, changed);
-    for (size_t i = 0; i < count && !self->has_failed;) {
-        const char *stem = list[i].stem;
-        self->has_gap = false;
-        for (; i < count && strcmp(list[i].stem, stem) == 0; i++) {
-            self->has_gap |= list[i].lacks_ledgers;
-            if (export_topic(self, list[i].topic, list[i].managed, list[i].ledgers))
-                rt_buf_print(changed, "%s\n", list[i].topic);
-        }
-        topic_files_commit(self, stem, totals);
+// Writes the lines of one topic. Copies come first, since a topic deletes its oldest messages.
+static void partitions_export(struct export *self, const struct log *first, const struct log *end,
+                              struct rt_buf *changed) {
+    const struct log *partitions = first;
+    while (partitions < end && partitions->copies) partitions++;
+    for (; first < partitions; first++) {
+        for (const struct log *at = partitions; at < end; at++)
+            export_topic_match(self, &at->log, first->copies);
+        export_copies_write(self, first->copies);
     }
-    if (self->has_failed) return;
+    for (const struct log *at = partitions; at < end; at++) {
+        self->has_gap |= at->lacks_ledgers;
+        if (export_topic(self, &at->log)) rt_buf_print(changed, "%s\n", at->log.topic);
+    }
+}
+
+static void totals_print(const struct export *self, const uint64_t totals[EXPORT_KINDS]) {
     printf("Saved in %s: %" PRIu64 " messages; apart from them %" PRIu64 " uncommitted, %" PRIu64
            " aborted and %" PRIu64 " delayed ones.\n",
            self->run->flags.to, totals[EXPORT_MESSAGES], totals[EXPORT_UNCOMMITTED],
            totals[EXPORT_ABORTED], totals[EXPORT_DELAYED]);
-    printf("Messages that this cluster had already trimmed are neither saved nor counted.\n");
+    if (totals[EXPORT_OLDER])
+        printf("%s/ has %" PRIu64
+               " more with a time before the cut. Publish those that the promoted cluster lacks.\n",
+               folders[EXPORT_OLDER], totals[EXPORT_OLDER]);
+    printf("Messages that this cluster had consumed and deleted are neither saved nor counted.\n");
+}
+
+static void topics_export(struct export *self, struct rt_buf *changed) {
+    uint64_t totals[EXPORT_KINDS] = {0};
+    struct rt_buf logs = {0};
+    managed_ledgers_list(self, &logs, changed);
+    const bool has_all_copies = copies_list(self, &logs);
+    struct log *list = (void *)logs.data;
+    const size_t count = logs.size / sizeof(*list);
+    if (count) qsort(list, count, sizeof(*list), log_compare);
+    for (size_t i = 0, end; i < count && !self->has_failed; i = end) {
+        for (end = i; end < count && strcmp(list[end].stem, list[i].stem) == 0;) end++;
+        self->has_gap = !has_all_copies;  // an unreadable shard may hold messages of any topic
+        partitions_export(self, list + i, list + end, changed);
+        topic_files_commit(self, list[i].stem, totals);
+    }
+    rt_buf_fini(&logs);
+    export_copies_free(self);
+    if (!self->has_failed) totals_print(self, totals);
 }
 
 // THE COMMAND
@@ -298,7 +306,8 @@ static void plan_export(struct export *self, json_t *plan) {
         export_gap_report(self, "%s", text ? text : "a ledger");
     }
     paths_print(json_object_get(plan, "changed"), &self->run->arena, &changed);
-    topics_export(self, plan, &changed);
+    self->plan = plan;
+    topics_export(self, &changed);
     text_save(self, "changed.txt", rt_buf_bytes(&changed));
     rt_buf_fini(&changed);
     gaps_file_save(self);
@@ -344,7 +353,8 @@ const struct cli_command region_command_export = {
     .about =
         "Both clusters must run. DIR/messages gets a file for each topic, in the format of "
         "'geminga read --json'. Messages of open and of aborted transactions go to "
-        "DIR/uncommitted and DIR/aborted. DIR/changed.txt lists the metadata that have "
+        "DIR/uncommitted and DIR/aborted, and those that may be from before the cut to DIR/older. "
+        "DIR/changed.txt lists the metadata that have "
         "changed. The exit status is 1 if something could not be read.\n\n"
         "Example:\n"
         "  geminga region export --to lost --url https://east:8443\n"

@@ -3,33 +3,32 @@
 // The first pass finds the outcomes of transactions, and the second writes. The promoted cluster
 // has aborted the transactions that were open at the fork, and cannot finish a chunked message. So
 // if such a transaction or message ends beyond the fork, the second pass reads the topic from its
-// start to export its earlier entries too.
+// start to export its earlier entries too. Where ledgers are gone, a compacted ledger stands in.
 #include <inttypes.h>
-#include <stdlib.h>
+#include <stdio.h>
 #include <string.h>
 
+#include "broker/features/compaction/messages.h"
 #include "broker/forms/entry_facts.h"
 #include "broker/forms/to_pulsar.h"
 #include "broker/names/staging_topics.h"
 #include "broker/features/transactions/buffer.h"
-#include "broker/storage/backup/fields.h"
-#include "broker/storage/backup/piece.h"
 #include "cli/messages/message_choice.h"
 #include "cli/messages/message_json.h"
 #include "cli/region/export.h"
 #include "client/chunk_assembly.h"
 
-// After UNREADABLE_MAX unreadable entries in a row, the rest of a ledger is given up.
-enum { UNREADABLE_MAX = 10000, FREE_SLAB_BYTES = 16 << 20 };
-
-struct span {
-    int64_t ledger, fork;  // the first entry beyond the fork; -1: none
-    bool lacks_front;
-};
+enum { FREE_SLAB_BYTES = 16 << 20 };
 
 struct topic {
     struct export *export;
-    const char *name, *managed;
+    const char *name;
+    struct export_copies *copies;  // not NULL: messages are matched with these, and not written
+    struct export_reading reading;
+    struct export_span *spans;
+    size_t count;
+    const struct export_span *span;  // that is being read
+    int64_t passed, coming;          // ledgers of the log, while a compacted ledger is read
     enum export_kind plain_kind;  // of messages outside transactions
     bool is_writing, needs_past, has_commit;
     uint64_t entries;  // beyond the fork
@@ -45,11 +44,8 @@ struct topic {
     struct rt_buf converted, line;
 };
 
-// Reports an unreadable entry. Both passes call it, since an entry that only the first pass missed
-// may be a transaction marker.
 static void entry_gap_report(struct topic *self, const char *reason) {
-    export_gap_report(self->export, "%s, entry %" PRId64 ":%" PRId64 ": %s", self->name,
-                      self->at.ledger, self->at.entry, reason);
+    export_entry_gap_report(&self->reading, reason);
 }
 
 static json_t *map_flag_find(const json_t *notes, struct rt_bytes key) {
@@ -111,6 +107,8 @@ static bool chunk_assemble(struct topic *self) {
 static void messages_write(struct topic *self, enum export_kind kind) {
     struct client_message message = {.id = self->at, .topic = self->name};
     while (client_unpack_next(&self->unpacking, &message)) {
+        if (self->copies && kind == EXPORT_MESSAGES) export_copy_match(self->copies, &message);
+        if (self->copies) continue;
         rt_buf_clear(&self->line);
         message_json_encode(&message, message_offset(&message), &self->line);
         export_line_append(self->export, kind, rt_buf_bytes(&self->line));
@@ -125,7 +123,9 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
     const json_t *outcome =
         facts->has_txn ? map_flag_find(self->outcomes, RT_BYTES(&facts->txn, sizeof(facts->txn)))
                        : NULL;
-    const bool is_wanted = !self->is_past || json_is_true(outcome);
+    // Compaction drops aborted messages, and the markers that would tell when the others committed.
+    const bool lacks_marker = self->span->is_compacted && facts->has_txn && !outcome;
+    const bool is_wanted = !self->is_past || json_is_true(outcome) || lacks_marker;
     if (facts->is_marker || (!is_wanted && !facts->is_chunk)) return;
     if (facts->needs_conversion) {
         rt_buf_clear(&self->converted);
@@ -141,6 +141,7 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
         return entry_gap_report(self, "its producer has encrypted it");
     if (client_unpacking_is_chunk(&self->unpacking) && !chunk_assemble(self)) return;
     if (!is_wanted) return;
+    if (lacks_marker) return messages_write(self, self->is_past ? EXPORT_OLDER : self->plain_kind);
     messages_write(self, !facts->has_txn || json_is_true(outcome) ? self->plain_kind
                          : outcome                                ? EXPORT_ABORTED
                                                                   : EXPORT_UNCOMMITTED);
@@ -150,6 +151,7 @@ static void entry_write(struct topic *self, struct rt_bytes entry,
 
 static void entry_process(struct topic *self, struct rt_bytes entry) {
     struct broker_entry_facts facts;
+    if (!self->is_writing && self->is_past) return;
     self->entries += !self->is_writing;
     if (broker_entry_facts(entry, &facts)) {
         if (self->is_writing) entry_gap_report(self, "it is damaged");
@@ -160,62 +162,78 @@ static void entry_process(struct topic *self, struct rt_bytes entry) {
     }
 }
 
-// Processes the entries of one answer, from `at` on. Returns why the ledger must be given up, or
-// NULL.
-static const char *entries_reply_process(struct topic *self, struct span span, int64_t *end,
-                                         unsigned *unreadable) {
-    const struct rt_bytes body = rt_buf_bytes(&self->export->call.answer.response.body);
-    struct rt_reader r = rt_reader_over(body);
-    struct backup_piece piece = {.first_entry = self->at.entry};
-    struct backup_piece_reader entries;
+static bool log_entry_process(struct export_reading *reading, struct rt_bytes entry) {
+    struct topic *self = rt_container_of(reading, struct topic, reading);
+    self->at.ledger = reading->ledger;
+    self->at.entry = reading->entry;
+    self->is_past = self->span->fork < 0 || reading->entry < self->span->fork;
+    entry_process(self, entry);
+    return true;
+}
+
+static bool is_before_fork(const struct topic *self, struct proto_ml_position position) {
+    char key[sizeof("-9223372036854775808")];
+    snprintf(key, sizeof(key), "%" PRId64, position.ledger);
+    const json_t *end = json_object_get(json_object_get(self->export->plan, "ends"), key);
+    return end ? position.entry <= json_integer_value(end) : position.ledger <= self->span->newest;
+}
+
+// Takes the entries whose own ledger is gone: those between `passed` and `coming`.
+static bool compacted_entry_process(struct export_reading *reading, struct rt_bytes bytes) {
+    struct topic *self = rt_container_of(reading, struct topic, reading);
+    struct proto_ml_position position;
     struct rt_bytes entry;
-    struct rt_why why;
-    *end = (int64_t)backup_read_up_to(&r, INT64_MAX);
-    piece.entries = (uint32_t)backup_read_up_to(&r, UINT32_MAX);
-    if (rt_reader_failed(&r)) return "the answer is damaged";
-    const struct rt_bytes rest = rt_bytes_skip(body, body.size - rt_reader_left(&r));
-    piece.size = (uint32_t)rest.size;
-    if (self->at.entry >= *end) return NULL;
-    if (!piece.entries) {
-        if (++*unreadable == UNREADABLE_MAX) return "too many entries are unreadable";
-        rt_why_write(&why, "%.*s", (int)rest.size, (const char *)rest.data);
-        entry_gap_report(self, why.text);
-        self->at.entry++;
-        return NULL;
+    if (broker_compacted_decode(bytes, &position, &entry)) {
+        entry_gap_report(self, "it is damaged");
+        return true;
     }
-    if (backup_piece_open(rest, span.ledger, &piece, &entries)) return "the answer is damaged";
-    for (*unreadable = 0; backup_piece_next(&entries, &entry); self->at.entry++) {
-        self->is_past = span.fork < 0 || self->at.entry < span.fork;
+    if (position.ledger >= self->coming) return false;
+    self->at.ledger = position.ledger;
+    self->at.entry = position.entry;
+    self->is_past = is_before_fork(self, position);
+    if (position.ledger > self->passed && position.ledger >= self->span->front)
         entry_process(self, entry);
-    }
-    return NULL;
+    return true;
 }
 
-static void ledger_scan(struct topic *self, struct span span) {
-    const char *problem = NULL;
-    struct rt_buf request = {0};
-    unsigned unreadable = 0;
-    self->at.ledger = span.ledger;
-    self->at.entry = self->is_writing && self->needs_past ? 0 : span.fork;
-    if (self->at.entry < 0) return;
-    for (int64_t end = INT64_MAX; self->at.entry < end && !problem && !self->export->has_failed;) {
-        rt_buf_clear(&request);
-        struct rt_writer w = rt_writer_into(&request);
-        rt_write_varint(&w, (uint64_t)span.ledger);
-        rt_write_varint(&w, (uint64_t)self->at.entry);
-        broker_sized_write(&w, rt_bytes_of(self->managed));
-        problem = export_request_send(self->export, "tail", rt_buf_bytes(&request));
-        if (!problem) problem = entries_reply_process(self, span, &end, &unreadable);
+// `next` has the next entry of each compacted ledger, or -1 after its last one.
+static void compacted_ledgers_scan(struct topic *self, int64_t *next, int64_t coming) {
+    self->coming = coming;
+    self->reading.process = compacted_entry_process;
+    for (size_t i = 0; i < self->count; i++) {
+        self->span = &self->spans[i];
+        if (self->span->is_compacted && next[i] >= 0)
+            next[i] = export_ledger_read(&self->reading, self->span->ledger, next[i]);
     }
-    rt_buf_fini(&request);
-    if (problem && !self->export->has_failed)
-        export_gap_report(self->export, "%s, ledger %" PRId64 " from entry %" PRId64 " on: %s",
-                          self->name, span.ledger, self->at.entry, problem);
+    self->passed = coming;
 }
 
-static int span_compare(const void *a, const void *b) {
-    const int64_t x = ((const struct span *)a)->ledger, y = ((const struct span *)b)->ledger;
-    return (x > y) - (x < y);
+// One pass over the topic, in the order of its log.
+static void ledgers_scan(struct topic *self) {
+    int64_t *next = rt_alloc_zero(self->count + 1, sizeof(*next));
+    self->passed = -1;
+    for (const struct export_span *span = self->spans; span < self->spans + self->count; span++) {
+        if (span->is_compacted) continue;
+        compacted_ledgers_scan(self, next, span->ledger);
+        const int64_t first = self->is_writing && self->needs_past ? 0 : span->fork;
+        self->span = span;
+        self->reading.process = log_entry_process;
+        if (first >= 0) export_ledger_read(&self->reading, span->ledger, first);
+    }
+    compacted_ledgers_scan(self, next, INT64_MAX);
+    rt_free(next);
+}
+
+// Entries do not say where their transaction began, so its start may have been trimmed.
+static void front_check(const struct topic *self) {
+    const struct export_span *first = self->spans, *end = first + self->count;
+    while (first < end && first->is_compacted) first++;
+    if (self->has_commit && first < end && first->lacks_front)
+        export_gap_report(
+            self->export,
+            "%s: a transaction that committed after the cut may have begun before ledger "
+            "%" PRId64 ", in one that is trimmed",
+            self->name, first->ledger);
 }
 
 static void topic_fini(struct topic *self) {
@@ -225,12 +243,14 @@ static void topic_fini(struct topic *self) {
     rt_slab_pool_free(self->slabs);
     rt_buf_fini(&self->converted);
     rt_buf_fini(&self->line);
+    rt_free(self->spans);
     json_decref(self->outcomes);
     json_decref(self->chunked);
 }
 
-uint64_t export_topic(struct export *export, const char *topic, const char *managed,
-                      const json_t *ledgers) {
+static uint64_t topic_read(struct export *export, const struct export_log *log,
+                           struct export_copies *copies) {
+    const char *topic = log->topic;
     struct broker_name name;
     if (broker_name_parse(rt_bytes_of(topic), &name)) {
         export_gap_report(export, "%s: the name is not valid", topic);
@@ -238,7 +258,10 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
     }
     struct topic self = {.export = export,
                          .name = topic,
-                         .managed = managed,
+                         .reading = {.export = export, .name = topic, .managed = log->managed},
+                         .spans = export_spans_of(log->ledgers),
+                         .count = json_array_size(log->ledgers),
+                         .copies = copies,
                          .plain_kind = broker_name_is_staging(&name)     ? EXPORT_UNCOMMITTED
                                        : broker_name_holds_delays(&name) ? EXPORT_DELAYED
                                                                          : EXPORT_MESSAGES,
@@ -246,27 +269,22 @@ uint64_t export_topic(struct export *export, const char *topic, const char *mana
                          .chunked = json_object(),
                          .at = {.partition = name.partition, .batch_index = -1},
                          .slabs = rt_slab_pool_new(FREE_SLAB_BYTES)};
-    const size_t count = json_array_size(ledgers);
-    struct span *spans = rt_alloc_zero(count + 1, sizeof(*spans));
     client_chunk_assembly_init(&self.assembly);
-    for (size_t i = 0; i < count; i++) {
-        const json_t *pair = json_array_get(ledgers, i);
-        spans[i] = (struct span){json_integer_value(json_array_get(pair, 0)),
-                                 json_integer_value(json_array_get(pair, 1)),
-                                 json_is_true(json_array_get(pair, 2))};
-    }
-    qsort(spans, count, sizeof(*spans), span_compare);
-    for (size_t i = 0; i < count; i++) ledger_scan(&self, spans[i]);
+    ledgers_scan(&self);
     self.is_writing = self.entries && !broker_name_is_system(&name);
-    for (size_t i = 0; self.is_writing && i < count; i++) ledger_scan(&self, spans[i]);
-    // Entries do not say where their transaction began, so its start may have been trimmed.
-    if (self.is_writing && self.has_commit && spans[0].lacks_front)
-        export_gap_report(
-            export,
-            "%s: a transaction that committed after the cut may have begun before ledger "
-            "%" PRId64 ", in one that is trimmed",
-            topic, spans[0].ledger);
-    rt_free(spans);
+    if (self.is_writing) {
+        ledgers_scan(&self);
+        front_check(&self);
+    }
     topic_fini(&self);
     return self.entries;
+}
+
+uint64_t export_topic(struct export *export, const struct export_log *log) {
+    return topic_read(export, log, NULL);
+}
+
+void export_topic_match(struct export *export, const struct export_log *log,
+                        struct export_copies *copies) {
+    topic_read(export, log, copies);
 }

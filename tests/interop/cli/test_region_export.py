@@ -59,6 +59,8 @@ def contents(lines):
 
 
 class PairCase(unittest.TestCase):
+    SETTINGS = ("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
+
     @classmethod
     def setUpClass(cls):
         cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -67,8 +69,7 @@ class PairCase(unittest.TestCase):
         cls.key.write_text("k" * 40)
         config = [f"geminga.standbyKeyFile={cls.key}", "geminga.standbyIntervalMs=100",
                   f"geminga.secretFolder={cls.folder}",
-                  "transactionCoordinatorEnabled=true", "defaultRetentionTimeInMinutes=-1",
-                  "defaultRetentionSizeInMB=-1", "managedLedgerOffloadDriver=filesystem",
+                  "transactionCoordinatorEnabled=true", *cls.SETTINGS, "managedLedgerOffloadDriver=filesystem",
                   f"fileSystemURI=file://{cls.folder}/bucket", "managedLedgerOffloadDeletionLagMs=0",
                   "retentionCheckIntervalInSeconds=1"]
         cls.west = cls.enterClassContext(Member([*config, "geminga.regionName=west"]))

@@ -78,4 +78,14 @@ void mqtt_retained_read(struct mqtt_shard *shard, struct rt_bytes space, struct 
 bool mqtt_retained_delete(struct mqtt_shard *shard, struct rt_bytes space, struct rt_bytes topic);
 uint64_t mqtt_retained_count(const struct mqtt_shard *shard, struct rt_bytes space);
 
+// FOR READERS OF A LOG without a shard
+
+struct mqtt_retained_change {
+    struct rt_bytes space, topic;  // without a topic, all values of the namespace are removed
+    uint64_t payload;              // the number of the new value; 0: there is none
+};
+// Borrows from the body of a record or image. Fails with RT_ECORRUPT.
+rt_err mqtt_retained_change_read(uint8_t type, struct rt_bytes body,
+                                 struct mqtt_retained_change *change);
+
 #endif

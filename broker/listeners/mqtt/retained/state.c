@@ -233,6 +233,18 @@ rt_err mqtt_retained_apply(void *state, uint8_t type, struct rt_bytes body) {
     return RT_OK;
 }
 
+rt_err mqtt_retained_change_read(uint8_t type, struct rt_bytes body,
+                                 struct mqtt_retained_change *change) {
+    struct rt_reader r = rt_reader_over(body);
+    *change = (struct mqtt_retained_change){.space = broker_sized_read(&r)};
+    if (type == RECORD_SET) {
+        change->topic = broker_sized_read(&r);
+        change->payload = rt_read_varint(&r);
+    }
+    const bool is_known = type == RECORD_CLEAR || change->topic.size;
+    return is_known && change->space.size && !rt_reader_failed(&r) ? RT_OK : RT_ECORRUPT;
+}
+
 void mqtt_retained_set(struct mqtt_retained_space *space, struct rt_bytes name,
                        const struct mqtt_retained_value *value) {
     struct mqtt_shard *shard = space->retained->shard;

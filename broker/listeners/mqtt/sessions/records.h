@@ -6,6 +6,8 @@
 
 #include "broker/listeners/mqtt/sessions/sessions.h"
 
+enum { MQTT_STANDBY_STATE_RECORD = 64 };  // ../shard/migration.c applies this type
+
 // Changes the state by a record or an image. After RT_ECORRUPT the state is only fit to be freed.
 rt_err mqtt_sessions_apply(struct mqtt_sessions *sessions, uint8_t type, struct rt_bytes body);
 

@@ -377,7 +377,6 @@ void mqtt_session_end(struct mqtt_engine *engine, struct mqtt_session *session, 
 void mqtt_space_quota_open(struct mqtt_served_space *served);
 
 // migration.c: standby namespaces stored by Geminga 0.4
-enum { MQTT_STANDBY_STATE_RECORD = 64 };
 rt_err mqtt_migration_apply(struct mqtt_engine *engine, struct rt_bytes body);
 void mqtt_migration_start(struct mqtt_engine *engine);  // before the timers of sessions start
 void mqtt_migration_write_images(struct mqtt_engine *engine);

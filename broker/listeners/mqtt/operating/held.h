@@ -1,0 +1,40 @@
+// Finds the messages that a shard's log holds for sessions or as retained values, without a broker.
+// Their data topic may have deleted them. No I/O.
+//
+// The caller passes the log's entries in three rounds, each in ascending order:
+//
+//   survey  those from some entry on, to the end. Earlier entries are the PAST
+//   replay  at least those from the last checkpoint on
+//   fetch   at least those of the survey
+//
+// Each function fails with RT_ECORRUPT or RT_EUNSUPPORTED. After a failure, the reader only closes.
+#ifndef GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_HELD_H
+#define GEMINGA_BROKER_LISTENERS_MQTT_OPERATING_HELD_H
+
+#include "broker/listeners/mqtt/core/message.h"
+
+struct mqtt_held;
+
+struct mqtt_held *mqtt_held_open(void);
+void mqtt_held_close(struct mqtt_held *self);
+
+rt_err mqtt_held_survey(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
+rt_err mqtt_held_replay(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
+rt_err mqtt_held_replay_end(struct mqtt_held *self);
+rt_err mqtt_held_fetch(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
+
+// Borrows from the reader.
+struct mqtt_held_message {
+    struct rt_bytes space;
+    struct rt_bytes encoded;  // valid
+    bool is_first;            // of its holder: an inbox, a broadcast or a retained value
+    // The shard has certainly taken it after the past. Otherwise a checkpoint may have moved it.
+    bool is_new;
+    void **memo;  // the caller's, NULL at first; the shard's holders of one message share it
+};
+// Visits each holder's messages in their order, except those that lie in the past.
+rt_err mqtt_held_visit(struct mqtt_held *self,
+                       void (*visit)(void *context, const struct mqtt_held_message *message),
+                       void *context);
+
+#endif

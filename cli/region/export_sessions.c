@@ -1,0 +1,268 @@
+// A data topic may delete a message once MQTT's shards have copied it to their logs, where it waits
+// for sessions or is retained. This file collects those copies from beyond the fork.
+//
+// A copy does not name its place in the topic, so messages are told apart by their content. Equal
+// ones are exported as often as a single holder has them, less those that the topic still has. The
+// copies stay in memory until the export ends.
+#include <stdlib.h>
+#include <string.h>
+
+#include "broker/forms/entry_facts.h"
+#include "broker/listeners/mqtt/core/placement.h"
+#include "broker/listeners/mqtt/operating/held.h"
+#include "broker/listeners/mqtt/rules/conversion.h"
+#include "broker/listeners/mqtt/rules/document.h"
+#include "cli/messages/message_json.h"
+#include "cli/region/export.h"
+#include "runtime/digest/sha256.h"
+#include "runtime/hash.h"
+
+// A message that is not known to be new counts as older if it was published so long before the cut.
+// The margin covers the wait for its receipt, and the clocks of producers.
+enum { OLDER_MS = 60000 };
+
+// One occurrence of a content.
+struct copy {
+    struct copy *next;  // with the same content
+    const struct content *content;
+    uint64_t order;  // among copies with the same publish time
+    bool is_new, is_in_topic;
+};
+
+struct content {
+    struct export_copies *topic;
+    struct content *next;         // with the same digest
+    struct mqtt_message message;  // borrows from `encoded`
+    struct rt_bytes encoded;
+    struct copy *copies;
+    uint64_t holder;       // the last one that had it
+    struct copy **unseen;  // the link to the first copy that this holder has not had
+};
+
+// The contents that agree in what a topic and a shard store alike: time, name and payload.
+struct likeness {
+    uint8_t digest[RT_SHA256_SIZE];
+    struct content *contents;
+    UT_hash_handle hh;
+};
+
+struct export_copies {
+    const char *topic;
+    struct likeness *likenesses;
+    struct rt_buf all;  // struct copy *
+    struct rt_arena arena;
+    struct rt_buf scratch;
+    uint64_t last_order;
+    uint64_t holder, holder_order;  // the last one that had a copy, and that copy's order
+    UT_hash_handle hh;
+};
+
+const char *export_copies_topic(const struct export_copies *copies) {
+    return copies->topic;
+}
+
+struct export_copies *export_copies_next(const struct export_copies *copies) {
+    return copies->hh.next;
+}
+
+static struct likeness *likeness_find(struct export_copies *self, uint64_t time_ms,
+                                      struct rt_bytes name, struct rt_bytes payload,
+                                      uint8_t digest[RT_SHA256_SIZE]) {
+    const uint64_t head[] = {time_ms, name.size};
+    struct likeness *likeness;
+    rt_buf_clear(&self->scratch);
+    rt_buf_append(&self->scratch, RT_BYTES(head, sizeof(head)));
+    rt_buf_append(&self->scratch, name);
+    rt_buf_append(&self->scratch, payload);
+    rt_sha256_of(rt_buf_bytes(&self->scratch), digest);
+    HASH_FIND(hh, self->likenesses, digest, RT_SHA256_SIZE, likeness);
+    return likeness;
+}
+
+// COLLECTING
+
+static struct export_copies *topic_ensure(struct export *export, struct rt_bytes space,
+                                          struct rt_bytes origin) {
+    struct export_copies *self;
+    struct rt_buf name = {0};
+    if (origin.size && !rt_bytes_equal(origin, MQTT_DEFAULT_ORIGIN))
+        rt_buf_append(&name, origin);
+    else
+        rt_buf_print(&name, "persistent://%.*s/" MQTT_DEFAULT_TOPIC, (int)space.size,
+                     (const char *)space.data);
+    HASH_FIND(hh, export->copies, name.data, name.size, self);
+    if (!self) {
+        self = RT_NEW(struct export_copies);
+        self->topic = rt_arena_text(&self->arena, rt_buf_bytes(&name));
+        HASH_ADD_KEYPTR(hh, export->copies, self->topic, name.size, self);
+    }
+    rt_buf_fini(&name);
+    return self;
+}
+
+static struct content *content_ensure(struct export *export, const struct mqtt_held_message *held) {
+    const struct mqtt_message message = mqtt_message_decode_valid(held->encoded);
+    struct export_copies *self = topic_ensure(export, held->space, message.origin);
+    uint8_t digest[RT_SHA256_SIZE];
+    struct likeness *likeness =
+        likeness_find(self, message.published_ms, message.topic, message.payload, digest);
+    if (!likeness) {
+        likeness = rt_arena_zero(&self->arena, 1, sizeof(*likeness));
+        memcpy(likeness->digest, digest, sizeof(digest));
+        HASH_ADD(hh, self->likenesses, digest, sizeof(digest), likeness);
+    }
+    struct content *content = likeness->contents;
+    while (content && !rt_bytes_equal(content->encoded, held->encoded)) content = content->next;
+    if (content) return content;
+    content = rt_arena_alloc(&self->arena, sizeof(*content));
+    *content = (struct content){.topic = self,
+                                .next = likeness->contents,
+                                .encoded = rt_arena_copy(&self->arena, held->encoded)};
+    content->message = mqtt_message_decode_valid(content->encoded);
+    return likeness->contents = content;
+}
+
+// A known copy moves behind the holder's previous one, since another holder may have lacked that.
+static void held_message_add(void *context, const struct mqtt_held_message *held) {
+    struct export *export = context;
+    if (!*held->memo) *held->memo = content_ensure(export, held);
+    struct content *content = *held->memo;
+    struct export_copies *self = content->topic;
+    export->holders += held->is_first;
+    if (content->holder != export->holders) content->unseen = &content->copies;
+    if (self->holder != export->holders) self->holder_order = 0;
+    content->holder = self->holder = export->holders;
+    struct copy *copy = *content->unseen;
+    if (!copy) {
+        copy = *content->unseen = rt_arena_zero(&self->arena, 1, sizeof(*copy));
+        copy->content = content;
+        rt_buf_append(&self->all, RT_BYTES(&copy, sizeof(struct copy *)));
+    }
+    if (copy->order <= self->holder_order) copy->order = ++self->last_order;
+    self->holder_order = copy->order;
+    // Each new subscription gets a new copy of a retained message, however old that is.
+    copy->is_new |= held->is_new && !content->message.retain;
+    content->unseen = &copy->next;
+}
+
+// READING A SHARD'S LOG
+
+typedef rt_err round_fn(struct mqtt_held *held, uint64_t number, struct rt_bytes entry);
+
+struct shard {
+    struct export_reading reading;
+    const struct export_log *log;
+    struct mqtt_held *held;
+    round_fn *round;
+    uint64_t entries;
+    rt_err err;
+};
+
+static bool entry_process(struct export_reading *reading, struct rt_bytes entry) {
+    struct shard *self = rt_container_of(reading, struct shard, reading);
+    struct broker_entry_facts facts;
+    self->entries++;
+    self->err = broker_entry_facts(entry, &facts);
+    if (!self->err) self->err = self->round(self->held, facts.sequence, facts.parts.payload);
+    return !self->err;
+}
+
+static void round_run(struct shard *self, round_fn *round, bool needs_past) {
+    struct export_span *spans = export_spans_of(self->log->ledgers);
+    self->round = round;
+    for (size_t i = 0; i < json_array_size(self->log->ledgers) && !self->err; i++) {
+        const int64_t first = needs_past ? 0 : spans[i].fork;
+        if (first >= 0) export_ledger_read(&self->reading, spans[i].ledger, first);
+    }
+    rt_free(spans);
+}
+
+void export_sessions_read(struct export *export, const struct export_log *log) {
+    if (!rt_bytes_starts_with(rt_bytes_of(log->topic),
+                              RT_BYTES_LITERAL(MQTT_SHARDS_TOPIC "-partition-")))
+        return;
+    struct shard self = {.reading = {export, log->topic, log->managed, entry_process, 0, 0},
+                         .log = log,
+                         .held = mqtt_held_open()};
+    round_run(&self, mqtt_held_survey, false);
+    if (self.entries) {
+        round_run(&self, mqtt_held_replay, true);
+        if (!self.err) self.err = mqtt_held_replay_end(self.held);
+        round_run(&self, mqtt_held_fetch, false);
+        if (!self.err) self.err = mqtt_held_visit(self.held, held_message_add, export);
+    }
+    if (self.err && !export->has_failed)
+        export_gap_report(export, "%s, with retained messages and those for MQTT sessions: %s",
+                          log->topic, rt_err_text(self.err));
+    mqtt_held_close(self.held);
+}
+
+// WRITING
+
+void export_copy_match(struct export_copies *self, const struct client_message *message) {
+    uint8_t digest[RT_SHA256_SIZE];
+    const struct likeness *likeness =
+        likeness_find(self, message->publish_time_ms, message->key, message->data, digest);
+    struct copy *newest = NULL;
+    if (!likeness) return;
+    for (const struct content *content = likeness->contents; content; content = content->next) {
+        for (struct copy *copy = content->copies; copy; copy = copy->next) {
+            if (!copy->is_in_topic && (!newest || copy->order > newest->order)) newest = copy;
+        }
+    }
+    if (newest) newest->is_in_topic = true;
+}
+
+static int copy_compare(const void *a, const void *b) {
+    const struct copy *x = *(const struct copy *const *)a, *y = *(const struct copy *const *)b;
+    const uint64_t x_ms = x->content->message.published_ms, y_ms = y->content->message.published_ms;
+    if (x_ms != y_ms) return x_ms < y_ms ? -1 : 1;
+    return (x->order > y->order) - (x->order < y->order);
+}
+
+static void copy_encode(const struct copy *copy, struct mqtt_conversion *conversion,
+                        struct rt_buf *line) {
+    const struct mqtt_message *held = &copy->content->message;
+    struct broker_message stored;
+    mqtt_message_to_broker(conversion, &(struct mqtt_route){0}, held, &stored);
+    const struct client_message message = {
+        .id = {.ledger = -1, .entry = -1, .partition = -1, .batch_index = -1},
+        .topic = copy->content->topic->topic,
+        .data = held->payload,
+        .key = stored.key,
+        .has_key = true,
+        .properties = stored.properties,
+        .properties_count = stored.properties_count,
+        .publish_time_ms = held->published_ms};
+    message_json_encode(&message, -1, line);
+}
+
+void export_copies_write(struct export *export, struct export_copies *self) {
+    const uint64_t fork_ms = (uint64_t)json_integer_value(json_object_get(export->plan, "forkMs"));
+    struct copy **all = (struct copy **)self->all.data;
+    const size_t count = self->all.size / sizeof(struct copy *);
+    struct mqtt_conversion conversion = {0};
+    qsort((void *)all, count, sizeof(struct copy *), copy_compare);
+    for (size_t i = 0; i < count; i++) {
+        if (all[i]->is_in_topic) continue;
+        const bool is_older =
+            !all[i]->is_new && all[i]->content->message.published_ms < fork_ms - OLDER_MS;
+        rt_buf_clear(&self->scratch);
+        copy_encode(all[i], &conversion, &self->scratch);
+        export_line_append(export, is_older ? EXPORT_OLDER : EXPORT_MESSAGES,
+                           rt_buf_bytes(&self->scratch));
+    }
+    mqtt_conversion_fini(&conversion);
+}
+
+void export_copies_free(struct export *export) {
+    struct export_copies *self, *next;
+    HASH_ITER (hh, export->copies, self, next) {
+        HASH_DEL(export->copies, self);
+        HASH_CLEAR(hh, self->likenesses);
+        rt_buf_fini(&self->all);
+        rt_buf_fini(&self->scratch);
+        rt_arena_fini(&self->arena);
+        rt_free(self);
+    }
+}

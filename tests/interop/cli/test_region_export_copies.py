@@ -1,0 +1,185 @@
+"""`geminga region export` saves messages that their topic has deleted, and that a consumer is still owed."""
+
+import contextlib
+import signal
+import unittest
+from pathlib import Path
+
+from tests.interop.cli import test_region_export as base
+from tests.interop.cli.test_region_export import FRAGILE, SPACE, contents, lines_of, messages, run
+from tests.interop.support.protocol_clients import KafkaClient, Message, MqttClient, PulsarClient
+from tests.interop.support.servers import START_TIMEOUT_S, wait_until
+
+LARGE = "several entries of a shard's log " * 2000
+
+
+class CopiesCase(base.PairCase):
+    SETTINGS = ()  # no retention
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.write_history()
+        cls.fail_over()
+
+    @classmethod
+    def sessions_create(cls, name, *subscriptions):
+        for subscription in subscriptions:
+            with MqttClient(cls.east, f"{SPACE}/{name}") as device:
+                device.subscribe(subscription)
+
+    @classmethod
+    def publish(cls, name, *texts, **options):
+        with MqttClient(cls.east, f"{SPACE}/{name}", **options) as device:
+            device.send(*(Message(text.encode(), f"{name}/a".encode(), ((b"name", b"value"),)) for text in texts))
+
+    @classmethod
+    def trim(cls, topic):
+        ledgers = cls.ledgers(topic)
+        cls.unload(topic)
+        wait_until("the topic is trimmed", lambda: not set(ledgers) & set(cls.ledgers(topic)))
+        for ledger in ledgers:
+            cls.deletion_await(ledger)
+
+    def saved(self, topic, key=None, folder="messages"):
+        path = self.out / folder / f"public.default.{topic}.json"
+        lines = lines_of(path.read_text()) if path.exists() else []
+        return [line for line in lines if key in (None, line.get("key"))]
+
+    def setUp(self):
+        self.assertEqual((self.done.returncode, self.done.stderr), (0, ""))
+
+
+class MqttCopies(CopiesCase):
+    TRIMMED = (*(f"trimmed {n}" for n in range(80)), LARGE, FRAGILE.decode(), *("equal",) * 20)
+
+    @classmethod
+    def write_history(cls):
+        cls.east.ask("PUT", f"/admin/v3/mqtt/{SPACE}/rules", [{"filter": "ruled/#", "topic": "ruled"}])
+        cls.sessions_create("plant", "first", "second", "third")
+        cls.sessions_create("ruled", "first")
+        cls.publish("plant", "copied")
+        cls.publish("calm", "retained before", retain=True)
+        wait_until("the messages are routed", lambda: not cls.east.ask(
+            "GET", f"persistent/{SPACE}/mqtt-partition-0/stats?getPreciseBacklog=true")["backlogSize"])
+        cls.fork()
+        cls.publish("plant", *cls.TRIMMED)
+        cls.publish("state", "replaced", "retained", retain=True)
+        cls.publish("ruled", "by a rule")
+        cls.trim("mqtt-partition-0")
+        cls.trim("ruled-partition-0")
+        cls.publish("plant", "still in the topic", "equal")
+
+    def test_each_waiting_message_is_saved_once_and_in_order(self):
+        self.assertEqual(contents(self.saved("mqtt", "plant/a")), [*self.TRIMMED, "still in the topic", "equal"])
+        self.assertEqual(contents(self.saved("ruled")), ["by a rule"])
+
+    def test_only_a_retained_message_from_after_the_cut_is_saved(self):
+        [line] = self.saved("mqtt", "state/a")
+        self.assertEqual((line["content"], line["properties"]["mqtt.retain"]), ("retained", "true"))
+        self.assertEqual((self.saved("mqtt", "calm/a"), (self.out / "older").exists()), ([], False))
+
+    def test_an_offline_session_gets_all_that_was_acknowledged(self):
+        done = run("produce", "mqtt", "--json", "--partitioning", "keep", "-f",
+                   self.out / "messages/public.default.mqtt.json", "--url", self.west.url)
+        self.assertEqual(done.returncode, 0, done.stderr)
+        texts = ["copied", *self.TRIMMED, "still in the topic", "equal"]
+        with MqttClient(self.west, f"{SPACE}/plant") as device:
+            device.consumer = device._connect("plant-second", 0)
+            for text in texts:
+                self.assertEqual(device.receive(), Message(text.encode(), b"plant/a", ((b"name", b"value"),)))
+
+    def test_an_unreadable_log_of_a_shard_is_reported(self):
+        def replace(old, new):
+            self.east.end(signal.SIGTERM)
+            paths = [path for path in Path(self.east.folder.name, "data").rglob("*")
+                     if path.is_file() and "journal" not in str(path) and old in path.read_bytes()]
+            for path in paths:
+                path.write_bytes(path.read_bytes().replace(old, new))
+            self.east.start()
+            self.assertTrue(paths)
+            wait_until("east leads", lambda: self.order(self.east, "status").get("role") == "fenced")
+        replace(FRAGILE, FRAGILE.upper())
+        self.addCleanup(replace, FRAGILE.upper(), FRAGILE)
+        folder = self.folder / "partial"
+        self.assertEqual(self.export(folder).returncode, 1)
+        self.assertIn("for MQTT sessions", (folder / "not-exported.txt").read_text())
+        self.assertEqual(list(folder.glob("messages/*.json")), [])
+
+
+class MqttCheckpoints(CopiesCase):
+    """The shard has copied the waiting messages forward, and has deleted its ledger of the cut."""
+
+    SETTINGS = ("geminga.mqttShards=1", "geminga.mqttCheckpointBytes=4K")
+
+    @classmethod
+    def write_history(cls):
+        shard = "persistent/pulsar/system/__mqtt_sessions-partition-0/internalStats"
+        cls.sessions_create("plant", "first")
+        cls.fork()
+        cls.publish("plant", "waits", LARGE)
+        with PulsarClient(cls.east, f"{SPACE}/mqtt") as client:
+            client.send(Message(b"of Pulsar", b"plant/a"))
+        cls.publish("state", "retained", retain=True)
+        with MqttClient(cls.east, f"{SPACE}/busy") as busy:
+            busy.subscribe("reader")
+            ledgers = {row["ledgerId"] for row in cls.east.ask("GET", shard)["ledgers"]}
+
+            def has_moved():
+                busy.send(Message(b"x" * 30000, b"busy/a"))
+                assert busy.receive()
+                return not ledgers & {row["ledgerId"] for row in cls.east.ask("GET", shard)["ledgers"]}
+            wait_until("the shard has deleted its ledgers", has_moved)
+        cls.publish("plant", "after the checkpoint")
+        cls.trim("mqtt-partition-0")
+
+    def test_messages_that_were_moved_are_saved(self):
+        self.assertEqual(contents(self.saved("mqtt", "plant/a")), ["waits", LARGE, "of Pulsar", "after the checkpoint"])
+        self.assertEqual(contents(self.saved("mqtt", "state/a")), ["retained"])
+
+
+class CompactedLedgers(CopiesCase):
+    SETTINGS = ("defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0")
+
+    @classmethod
+    def compact(cls, topic):
+        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/compaction")
+        wait_until("the compaction",
+                   lambda: cls.east.ask("GET", f"persistent/{SPACE}/{topic}/compaction")["status"] == "SUCCESS")
+        cls.trim(topic)
+
+    @classmethod
+    def write_history(cls):
+        def pairs(*texts):
+            return [Message(text.encode(), text[:1].encode()) for text in texts]
+
+        with contextlib.ExitStack() as clients:
+            prices = clients.enter_context(PulsarClient(cls.east, f"{SPACE}/prices", batching_enabled=True))
+            done = run("topics", "create", "stock", "-p", 1, "--config", "cleanup.policy=compact", "--admin-url", cls.east.http)
+            assert done.returncode == 0, done.stderr
+            stock = clients.enter_context(KafkaClient(cls.east, f"{SPACE}/stock", **{"transactional.id": "stock"}))
+            stock.producer.init_transactions(START_TIMEOUT_S)
+            stock.producer.begin_transaction()
+            stock.send(*pairs("a before"))
+            prices.send(*pairs("a before", "b before"))
+            cls.fork()
+            prices.send(*pairs("b replaced", "c new", "b new"))
+            stock.send(*pairs("b replaced", "c new", "b new"))
+            stock.producer.commit_transaction(START_TIMEOUT_S)
+            with PulsarClient(cls.east, f"{SPACE}/idle") as idle:
+                idle.send(*messages("only compacted"))
+            for topic in "prices", "idle", "stock-partition-0":
+                cls.compact(topic)
+            prices.send(*pairs("c newer"))
+
+    def test_the_compacted_messages_beyond_the_fork_precede_the_log(self):
+        self.assertEqual(contents(self.saved("prices")), ["c new", "b new", "c newer"])
+        self.assertEqual(contents(self.saved("idle")), ["only compacted"])
+
+    def test_a_compacted_transaction_is_saved_with_its_start_apart(self):
+        self.assertEqual(contents(self.saved("stock")), ["c new", "b new"])
+        self.assertEqual(contents(self.saved("stock", folder="older")), ["a before"])
+
+
+if __name__ == "__main__":
+    unittest.main()
