@@ -146,7 +146,8 @@ static void export_check(void) {
             m->queued_ns <= pairing.completed_ns)
             continue;
         const json_int_t first = first_exported(m->receipt.ledger);
-        if (first == NOT_LISTED ? uses(RETENTION) : first < 0 || first > m->receipt.entry)
+        if (first == NOT_LISTED ? uses(RETENTION) || pair_was_awaited(m)
+                                : first < 0 || first > m->receipt.entry)
             rule_broken(EXPORT_RULE, "%lld:%lld is not in %.500s", (long long)m->receipt.ledger,
                         (long long)m->receipt.entry, rest_text());
         run.verdict->standby_reached[PAIR_EXPORTED] += first >= 0;

@@ -10,6 +10,7 @@
 #include "tests/sim/system/clients.h"
 #include "tests/sim/system/kafka/consumers.h"
 #include "tests/sim/system/kafka/offsets.h"
+#include "tests/sim/system/queues.h"
 #include "tests/sim/system/kafka/producers.h"
 #include "tests/sim/system/mqtt/survivors.h"
 
@@ -79,6 +80,22 @@ static void sites_swap(void) {
     if (end_ns > now_ns()) oracle_fault(EAST, 0, end_ns);
 }
 
+static bool awaited[MESSAGES_MAX];  // at the last promotion
+
+bool pair_was_awaited(const struct message *message) {
+    return awaited[message - messages];
+}
+
+static void awaited_note(void) {
+    oracle_limits_apply();
+    for (const struct message *m = messages; m < messages + message_count; m++) {
+        const struct audience_place place = {EAST, m->topic, ORDERED};
+        const struct fate *fate = &m->in[EAST].fates[ORDERED];
+        awaited[m - messages] = oracle_must_have(m, EAST) && !fate->has_come && !fate->is_excused &&
+                                !oracle_is_lenient(m, place) && !queue_excuses(m, place);
+    }
+}
+
 // The oracle hears of the cut when the last answers of the former primary have arrived.
 void pair_clients_move(void) {
     const struct step reset = {.act = act_find("reset the connections of clients")};
@@ -90,6 +107,7 @@ void pair_clients_move(void) {
     trace("the cut is at %llu ms", (unsigned long long)(pairing.cut_ns / RT_NS_PER_MS));
     for (const struct message *m = messages; m < messages + message_count; m++)
         run.verdict->standby_reached[PAIR_FORKED_MESSAGE] += m->confirmed_ns > pairing.cut_ns;
+    awaited_note();
     oracle_cut(EAST, pairing.cut_ns);
     oracle_restore(EAST);
     offsets_back_up(EAST, pairing.cut_ns);

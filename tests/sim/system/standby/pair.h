@@ -41,6 +41,9 @@ int pair_join(bool discards);                                         // WEST as
 const struct standby_role *pair_role(unsigned region);
 bool pair_has_open_broker(unsigned region);
 void pair_clients_move(void);  // to the promoted cluster
+// Whether the former primary still owed the message to a subscription when the clients moved.
+struct message;
+bool pair_was_awaited(const struct message *message);
 // Waits until the condition holds, at most for the time of a recovery.
 void pair_await(bool (*condition)(void), const char *rule, const char *what);
 
