@@ -21,11 +21,22 @@
 // The margin covers the wait for its receipt, and the clocks of producers.
 enum { OLDER_MS = 60000 };
 
+// Copies are written in this order. The time is that of the publish, but no less than that of the
+// copy before it in an inbox, since producers choose their own times.
+struct rank {
+    uint64_t time_ms, serial;
+};
+
+static int rank_compare(struct rank x, struct rank y) {
+    if (x.time_ms != y.time_ms) return x.time_ms < y.time_ms ? -1 : 1;
+    return (x.serial > y.serial) - (x.serial < y.serial);
+}
+
 // One occurrence of a content.
 struct copy {
     struct copy *next;  // with the same content
     const struct content *content;
-    uint64_t order;  // among copies with the same publish time
+    struct rank rank;
     bool is_new, is_in_topic;
 };
 
@@ -52,8 +63,9 @@ struct export_copies {
     struct rt_buf all;  // struct copy *
     struct rt_arena arena;
     struct rt_buf scratch;
-    uint64_t last_order;
-    uint64_t holder, holder_order;  // the last one that had a copy, and that copy's order
+    uint64_t last_serial;
+    uint64_t holder;       // the last one that had a copy
+    struct rank previous;  // of that copy
     UT_hash_handle hh;
 };
 
@@ -130,16 +142,18 @@ static void held_message_add(void *context, const struct mqtt_held_message *held
     struct export_copies *self = content->topic;
     export->holders += held->is_first;
     if (content->holder != export->holders) content->unseen = &content->copies;
-    if (self->holder != export->holders) self->holder_order = 0;
+    if (self->holder != export->holders) self->previous = (struct rank){0};
     content->holder = self->holder = export->holders;
     struct copy *copy = *content->unseen;
     if (!copy) {
         copy = *content->unseen = rt_arena_zero(&self->arena, 1, sizeof(*copy));
         copy->content = content;
+        copy->rank = (struct rank){content->message.published_ms, ++self->last_serial};
         rt_buf_append(&self->all, RT_BYTES(&copy, sizeof(struct copy *)));
     }
-    if (copy->order <= self->holder_order) copy->order = ++self->last_order;
-    self->holder_order = copy->order;
+    if (rank_compare(copy->rank, self->previous) < 0)
+        copy->rank = (struct rank){self->previous.time_ms, ++self->last_serial};
+    self->previous = copy->rank;
     // Each new subscription gets a new copy of a retained message, however old that is.
     copy->is_new |= held->is_new && !content->message.retain;
     content->unseen = &copy->next;
@@ -207,7 +221,8 @@ void export_copy_match(struct export_copies *self, const struct client_message *
     if (!likeness) return;
     for (const struct content *content = likeness->contents; content; content = content->next) {
         for (struct copy *copy = content->copies; copy; copy = copy->next) {
-            if (!copy->is_in_topic && (!newest || copy->order > newest->order)) newest = copy;
+            if (!copy->is_in_topic && (!newest || rank_compare(copy->rank, newest->rank) > 0))
+                newest = copy;
         }
     }
     if (newest) newest->is_in_topic = true;
@@ -215,9 +230,7 @@ void export_copy_match(struct export_copies *self, const struct client_message *
 
 static int copy_compare(const void *a, const void *b) {
     const struct copy *x = *(const struct copy *const *)a, *y = *(const struct copy *const *)b;
-    const uint64_t x_ms = x->content->message.published_ms, y_ms = y->content->message.published_ms;
-    if (x_ms != y_ms) return x_ms < y_ms ? -1 : 1;
-    return (x->order > y->order) - (x->order < y->order);
+    return rank_compare(x->rank, y->rank);
 }
 
 static void copy_encode(const struct copy *copy, struct mqtt_conversion *conversion,

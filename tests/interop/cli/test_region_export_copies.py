@@ -7,7 +7,9 @@ from pathlib import Path
 
 from tests.interop.cli import test_region_export as base
 from tests.interop.cli.test_region_export import FRAGILE, SPACE, contents, lines_of, messages, run
+from tests.interop.support.half_wire import SEND_RECEIPT, BatchProducer
 from tests.interop.support.protocol_clients import KafkaClient, Message, MqttClient, PulsarClient
+from tests.interop.support.pulsar_wire import fields
 from tests.interop.support.servers import START_TIMEOUT_S, wait_until
 
 LARGE = "several entries of a shard's log " * 2000
@@ -34,6 +36,17 @@ class CopiesCase(base.PairCase):
             device.send(*(Message(text.encode(), f"{name}/a".encode(), ((b"name", b"value"),)) for text in texts))
 
     @classmethod
+    def publish_with_old_time(cls, text):
+        with contextlib.closing(BatchProducer(cls.east.port, f"persistent://{SPACE}/mqtt-partition-0")) as producer:
+            metadata = fields(f4=fields(f1=b"name", f2=b"value"), f6=b"plant/a")
+            assert producer.send_entry(metadata, text.encode()) == SEND_RECEIPT
+
+    @classmethod
+    def routing_await(cls):
+        wait_until("the messages are routed", lambda: not cls.east.ask(
+            "GET", f"persistent/{SPACE}/mqtt-partition-0/stats?getPreciseBacklog=true")["backlogSize"])
+
+    @classmethod
     def trim(cls, topic):
         ledgers = cls.ledgers(topic)
         cls.unload(topic)
@@ -51,7 +64,7 @@ class CopiesCase(base.PairCase):
 
 
 class MqttCopies(CopiesCase):
-    TRIMMED = (*(f"trimmed {n}" for n in range(80)), LARGE, FRAGILE.decode(), *("equal",) * 20)
+    TRIMMED = (*(f"trimmed {n}" for n in range(80)), LARGE, FRAGILE.decode(), *("equal",) * 20, "with an old time")
 
     @classmethod
     def write_history(cls):
@@ -60,10 +73,10 @@ class MqttCopies(CopiesCase):
         cls.sessions_create("ruled", "first")
         cls.publish("plant", "copied")
         cls.publish("calm", "retained before", retain=True)
-        wait_until("the messages are routed", lambda: not cls.east.ask(
-            "GET", f"persistent/{SPACE}/mqtt-partition-0/stats?getPreciseBacklog=true")["backlogSize"])
+        cls.routing_await()
         cls.fork()
-        cls.publish("plant", *cls.TRIMMED)
+        cls.publish("plant", *cls.TRIMMED[:-1])
+        cls.publish_with_old_time(cls.TRIMMED[-1])
         cls.publish("state", "replaced", "retained", retain=True)
         cls.publish("ruled", "by a rule")
         cls.trim("mqtt-partition-0")
@@ -116,6 +129,8 @@ class MqttCheckpoints(CopiesCase):
     def write_history(cls):
         shard = "persistent/pulsar/system/__mqtt_sessions-partition-0/internalStats"
         cls.sessions_create("plant", "first")
+        cls.publish_with_old_time("copied")
+        cls.routing_await()
         cls.fork()
         cls.publish("plant", "waits", LARGE)
         with PulsarClient(cls.east, f"{SPACE}/mqtt") as client:
@@ -137,6 +152,9 @@ class MqttCheckpoints(CopiesCase):
         self.assertEqual(contents(self.saved("mqtt", "plant/a")), ["waits", LARGE, "of Pulsar", "after the checkpoint"])
         self.assertEqual(contents(self.saved("mqtt", "state/a")), ["retained"])
 
+    def test_a_moved_message_with_an_old_time_is_saved_apart(self):
+        self.assertEqual(contents(self.saved("mqtt", folder="older")), ["copied"])
+
 
 class CompactedLedgers(CopiesCase):
     SETTINGS = ("defaultRetentionTimeInMinutes=0", "defaultRetentionSizeInMB=0")
@@ -155,7 +173,8 @@ class CompactedLedgers(CopiesCase):
 
         with contextlib.ExitStack() as clients:
             prices = clients.enter_context(PulsarClient(cls.east, f"{SPACE}/prices", batching_enabled=True))
-            done = run("topics", "create", "stock", "-p", 1, "--config", "cleanup.policy=compact", "--admin-url", cls.east.http)
+            done = run("topics", "create", "stock", "-p", 1, "--config", "cleanup.policy=compact",
+                       "--admin-url", cls.east.http)
             assert done.returncode == 0, done.stderr
             stock = clients.enter_context(KafkaClient(cls.east, f"{SPACE}/stock", **{"transactional.id": "stock"}))
             stock.producer.init_transactions(START_TIMEOUT_S)
