@@ -1,5 +1,6 @@
 #include "broker/names/internal_clients.h"
 #include "broker/features/dedup/dedup_table.h"
+#include "broker/features/replication/positions/lacks.h"
 #include "proto/decimal.h"
 #include "runtime/text/suffix.h"
 
@@ -128,13 +129,16 @@ static bool is_in_gap(const struct broker_dedup_source *source,
                                    (struct proto_ml_position){ids->ledger, ids->last});
 }
 
-// A snapshot of an earlier release has no ledgers. Then only the position and the dates decide.
+// Only the position and the dates decide if the description may just omit the last stored ledger,
+// or if that ledger is unknown, as in a snapshot of an earlier release.
 void broker_dedup_producer_connect(struct broker_dedup_producer *sender, struct rt_bytes log) {
     struct broker_dedup_source *source = sender->source;
     if (!source) return;
     const struct proto_ml_position stored = {sender->stored_ledger, sender->stored};
     source->is_continuous = source->has_new_log = false;
-    source->is_matched = broker_source_ledgers_find(&source->ledgers, stored.ledger) &&
+    const struct broker_source_ledger *last =
+        broker_source_ledgers_find(&source->ledgers, stored.ledger);
+    source->is_matched = last && !replication_log_may_omit(log, stored.ledger, last->date_ms) &&
                          broker_source_ledgers_match(&source->ledgers, log, &source->matched) &&
                          broker_source_is_before(source->matched, stored);
 }
@@ -199,10 +203,12 @@ static bool replicated_entry_record_stored(struct broker_dedup_producer *sender,
         {sender->stored_ledger, sender->stored}, {ids->ledger, ids->last}, BROKER_GAP_UNKNOWN};
     bool may_follow_gap = resume_point_update(source, ids);
     gone_gaps_clear(source, &ids->history);
-    broker_source_ledgers_record(&source->ledgers,
-                                 (struct broker_source_ledger){passed.before, ids->dates.ledger_ms},
-                                 sender->stored_ledger);
-    if (is_in_gap(source, ids)) {
+    const bool fills_gap = is_in_gap(source, ids);
+    const struct broker_source_ledger ledger = {passed.before, ids->dates.ledger_ms};
+    // After a snapshot without ledgers, an entry in a gap would pass for the highest of its ledger.
+    if (!fills_gap || source->ledgers.count)
+        broker_source_ledgers_record(&source->ledgers, ledger, sender->stored_ledger);
+    if (fills_gap) {
         broker_source_gaps_fill(&source->gaps, passed.before, may_follow_gap);
         return false;
     }

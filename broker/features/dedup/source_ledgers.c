@@ -46,11 +46,14 @@ bool broker_source_ledgers_match(const struct broker_source_ledgers *ledgers, st
                                  struct proto_ml_position *end) {
     struct proto_ml_position offered;
     struct replication_log_ledger listed;
-    if (!replication_log_open(&log, &offered) || !replication_log_next(&log, &listed)) return false;
-    *end = (struct proto_ml_position){listed.id, -1};
-    do {
+    bool has_ledger = false;
+    if (!replication_log_open(&log, &offered)) return false;
+    while (replication_log_next(&log, &listed)) {
+        if (listed.id < 0) continue;
+        if (!has_ledger) *end = (struct proto_ml_position){listed.id, -1};
+        has_ledger = true;
         const struct broker_source_ledger *item = broker_source_ledgers_find(ledgers, listed.id);
         if (item && item->date_ms == listed.date_ms) *end = item->last;
-    } while (replication_log_next(&log, &listed));
-    return true;
+    }
+    return has_ledger;
 }

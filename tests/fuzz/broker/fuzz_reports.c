@@ -28,5 +28,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size) {
     while (!err && !(err = report_next(&reader, &item))) item_check(&item);
     (void)replication_log_has_position(RT_BYTES(data, size), (struct proto_ml_position){9, 3}, 100,
                                        500);
+    (void)replication_log_may_omit(RT_BYTES(data, size), 9, 500);
     return 0;
 }

@@ -123,3 +123,9 @@ Test(broker_reports, log_of_a_newer_backup_lacks_what_an_older_one_has_sent_sinc
     cr_expect_not(replication_log_has_position(rt_bytes_of("7 9 7 200 10 "), last, 300, 300));
     cr_expect_not(replication_log_has_position(rt_bytes_of("9 0 9 200 1 "), last, 300, 300));
 }
+
+Test(broker_reports, release_0_4_describes_a_dropped_ledger_without_its_date) {
+    const struct proto_ml_position last = {7, 2};
+    cr_expect(replication_log_has_position(rt_bytes_of("7 2 -1 300 0 7 0 3 "), last, 300, 300));
+    cr_expect_not(replication_log_has_position(rt_bytes_of("7 2 7 0 3 "), last, 300, 300));
+}

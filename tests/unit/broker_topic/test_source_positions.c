@@ -216,6 +216,54 @@ Test(broker_source_positions, a_backlog_consists_of_copies_as_long_as_its_last_l
     cr_expect(stores(at(1, 0, 100, 1)));
 }
 
+static void knows_only_ledger_7(void) {
+    cr_assert(stores(at(7, 0, 300, 1)));
+    sender->source->gaps.count = 0;  // the one before the first entry
+}
+
+Test(broker_source_positions, a_ledger_that_the_description_leaves_out_is_no_sign_of_a_restore) {
+    knows_only_ledger_7();
+    connects("-1 -1 4 100 1 -2 0 0 9 400 1 ");
+    cr_expect(!stores(at(4, 0, 100, 1)));
+    connects("-1 -1 4 100 1 -2 0 250 ");
+    cr_expect(!stores(at(4, 0, 100, 1)), "it was adopted before that ledger");
+}
+
+Test(broker_source_positions, a_ledger_cannot_be_left_out_where_its_date_does_not_fit) {
+    knows_only_ledger_7();
+    connects("-1 -1 4 100 9 -2 0 0 9 200 1 ");
+    cr_expect(stores(at(4, 0, 100, 1)));
+    connects("-1 -1 4 100 9 -2 0 350 9 400 1 ");
+    cr_expect(stores(at(4, 1, 100, 1)), "it was adopted after that ledger");
+    connects("-1 -1 4 100 9 5 350 1 -2 0 0 9 400 1 ");
+    cr_expect(stores(at(4, 2, 100, 1)));
+    connects("-1 -1 4 100 9 -2 0 0 5 200 1 9 400 1 ");
+    cr_expect(stores(at(4, 3, 100, 1)));
+}
+
+Test(broker_source_positions, a_description_of_release_0_4_may_leave_out_ledgers_and_dates) {
+    knows_only_ledger_7();
+    const char *logs[] = {"7 0 -1 300 0 9 400 1 ", "7 0 -1 300 0 ", "-1 -1 -1 0 0 4 100 1 9 400 1 ",
+                          "-1 -1 -1 0 0 4 100 1 7 0 1 9 400 1 "};
+    for (size_t i = 0; i < sizeof(logs) / sizeof(logs[0]); i++) {
+        connects(logs[i]);
+        cr_expect(!stores(at(4, 0, 100, 1)), "%s", logs[i]);
+    }
+    connects("-1 -1 -1 0 0 4 100 1 ");
+    cr_expect(stores(at(4, 0, 100, 1)), "its log ends before that ledger");
+}
+
+Test(broker_source_positions, filling_a_gap_of_a_snapshot_without_ledgers_makes_no_copies) {
+    cr_assert(stores(at(4, 0, 100, 1)));
+    reload(SIZE_MAX);
+    cr_assert(stores(at(4, 6, 100, 1)));
+    sender->source->ledgers.count = 0;
+    connects("4 6 4 100 7 ");
+    cr_assert(stores(at(4, 1, 100, 1)));
+    connects("4 6 4 100 7 ");
+    cr_expect(stores(at(4, 5, 100, 1)) && !stores(at(4, 6, 100, 1)));
+}
+
 Test(broker_source_positions, a_snapshot_without_ledgers_makes_no_copies) {
     cr_assert(stores(at(4, 0, 100, 1)));
     reload(4);

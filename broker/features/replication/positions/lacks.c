@@ -1,6 +1,7 @@
 // A log is described by a list of numbers, each followed by a space. First come ledger and entry of
 // the last message offered to the other cluster, then id, date and entry count of ledgers, in
-// ascending order. Those before the first one have no unconfirmed messages.
+// ascending order. Those before the first one have no unconfirmed messages. Triples with a negative
+// id are notes, not ledgers.
 #include "broker/features/replication/positions/lacks.h"
 
 #include <inttypes.h>
@@ -10,6 +11,8 @@
 #include "broker/features/replication/replication.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/storage/log/ledger_dates.h"
+#include "broker/storage/log/thinning.h"
+#include "broker/storage/offload/custody.h"
 #include "broker/topic/mirror.h"
 #include "proto/decimal.h"
 #include "runtime/log.h"
@@ -28,7 +31,23 @@ enum {
     BACKLOG_LEDGERS_MAX = 512  // far below the 64 KiB that a producer's properties may have
 };
 
+enum {
+    // Begins the list of Geminga 0.4. That list does not note omissions, and has the date 0 for a
+    // dropped ledger.
+    NOTE_OF_0_4 = -1,
+    // Ledgers may be left out here. The third number is the time of the cluster's last adoption: an
+    // older ledger may belong to a log that was rolled back.
+    NOTE_OMISSION = -2
+};
+
 static const int64_t yes = 1;
+
+// A cluster whose custody is in doubt may just have been rolled back, so it vouches for nothing.
+static void omission_describe(const struct broker_topic *topic, struct rt_buf *text) {
+    const struct offload_storage *storage = topic->topics->storage->offload;
+    if (offload_custody_state(storage) != OFFLOAD_CUSTODY_HELD) return;
+    rt_buf_print(text, "%d 0 %" PRId64 " ", NOTE_OMISSION, offload_custody_adopted_ms(storage));
+}
 
 // The last message that the other cluster has is near `offered`. It is near the log's end if a
 // crash has moved the cursor back over ledgers of replicated entries, and further into the backlog
@@ -36,22 +55,32 @@ static const int64_t yes = 1;
 void replication_log_describe(const struct broker_topic *topic, struct proto_ml_position offered,
                               int64_t backlog, struct rt_buf *text) {
     const struct broker_ledger_list *spans = managed_ledger_spans(topic->log);
+    const uint64_t before_gap = managed_ledger_last_before_gap(topic->log);
     unsigned from_offered = 0, from_backlog = 0;
+    uint64_t listed = 0;  // the last ordinal of the last listed ledger
     rt_buf_print(text, "%" PRId64 " %" PRId64 " ", offered.ledger, offered.entry);
     for (size_t i = 0; i < spans->count; i++) {
         if (from_offered >= LEDGERS_MAX && from_backlog >= BACKLOG_LEDGERS_MAX &&
             spans->count - i > LEDGERS_MAX)
             i = spans->count - LEDGERS_MAX;
-        const struct broker_ledger_span *span = broker_ledger_list_at(spans, i);
-        if (!span->entries) continue;
-        const bool is_offered = span->ledger >= offered.ledger, is_open = span->ledger >= backlog;
+        const struct broker_ledger_span span = *broker_ledger_list_at(spans, i);
+        const bool is_offered = span.ledger >= offered.ledger, is_open = span.ledger >= backlog;
+        if (!span.entries || (!is_offered && !is_open) ||
+            managed_ledger_thinned_upto(topic->log, span.before + 1))
+            continue;
         from_offered += is_offered;
         from_backlog += is_open;
-        if ((is_offered && (from_offered <= LEDGERS_MAX || spans->count - i <= LEDGERS_MAX)) ||
-            (is_open && from_backlog <= BACKLOG_LEDGERS_MAX))
-            rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span->ledger,
-                         managed_ledger_date_of(topic->log, span->ledger), span->entries);
+        if (!(is_offered && (from_offered <= LEDGERS_MAX || spans->count - i <= LEDGERS_MAX)) &&
+            !(is_open && from_backlog <= BACKLOG_LEDGERS_MAX))
+            continue;
+        if (listed && (listed < span.before || listed <= before_gap))
+            omission_describe(topic, text);
+        rt_buf_print(text, "%" PRId64 " %" PRIu64 " %" PRIu64 " ", span.ledger,
+                     managed_ledger_date_of(topic->log, span.ledger), span.entries);
+        listed = span.before + span.entries;
     }
+    if (listed && (listed < broker_ledger_list_last(spans) || listed <= before_gap))
+        omission_describe(topic, text);
 }
 
 static bool number_parse(struct rt_bytes *text, int64_t *number) {
@@ -80,6 +109,7 @@ bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position
     if (!replication_log_open(&text, &offered)) return true;
     while (text.size) {
         if (!replication_log_next(&text, &ledger)) return true;
+        if (ledger.id == NOTE_OF_0_4) earliest_ms = 0;
         if (ledger.id == position.ledger)
             return position.entry < ledger.entries && ledger.date_ms >= earliest_ms &&
                    ledger.date_ms <= latest_ms;
@@ -88,6 +118,25 @@ bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position
             return false;
     }
     return broker_position_compare(offered, position) >= 0;
+}
+
+bool replication_log_may_omit(struct rt_bytes text, int64_t id, uint64_t date_ms) {
+    struct proto_ml_position offered;
+    struct replication_log_ledger ledger;
+    bool is_of_0_4 = false, is_omitted = false;
+    unsigned count = 0;
+    if (!replication_log_open(&text, &offered)) return false;
+    while (replication_log_next(&text, &ledger)) {
+        is_of_0_4 |= ledger.id == NOTE_OF_0_4;
+        if (ledger.id == NOTE_OMISSION) is_omitted = (uint64_t)ledger.entries <= date_ms;
+        if (ledger.id < 0) continue;
+        if (ledger.id == id) return is_of_0_4 && !ledger.date_ms;
+        if (ledger.id > id)
+            return (is_omitted || is_of_0_4) && (!ledger.date_ms || ledger.date_ms >= date_ms);
+        if (date_ms && ledger.date_ms > date_ms) return false;
+        is_omitted = is_of_0_4 && ++count >= LEDGERS_MAX;
+    }
+    return is_omitted;
 }
 
 static uint64_t ordinal_of(const struct broker_subscription *cursor, const char *name) {

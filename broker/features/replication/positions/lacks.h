@@ -25,7 +25,7 @@ void replication_log_describe(const struct broker_topic *topic, struct proto_ml_
                               int64_t backlog, struct rt_buf *text);
 
 struct replication_log_ledger {
-    int64_t id, entries;
+    int64_t id, entries;  // a negative id names no ledger
     uint64_t date_ms;
 };
 
@@ -38,6 +38,9 @@ bool replication_log_next(struct rt_bytes *text, struct replication_log_ledger *
 // malformed. Pure.
 bool replication_log_has_position(struct rt_bytes text, struct proto_ml_position position,
                                   uint64_t earliest_ms, uint64_t latest_ms);
+// Returns whether the log may have or have had this ledger, although `text` does not list it with
+// that date. Pure.
+bool replication_log_may_omit(struct rt_bytes text, int64_t id, uint64_t date_ms);
 
 struct rt_bytes replication_property_of(const struct broker_producer *producer, const char *key);
 // For the producer of another cluster's replicator, returns our cursor for that cluster, or NULL.

@@ -113,5 +113,29 @@ class Backups(Snapshots):
         run("restore", "--from", self.path(name), "--key-file", self.path("key"), "--data-dir", self.path("data"))
 
 
+class NoRestore(RegionPair):
+    """A log that never went back is not taken for a backup, although its description leaves ledgers out."""
+
+    config = ("managedLedgerMaxEntriesPerLedger=1", "managedLedgerMinLedgerRolloverTimeMinutes=0")
+
+    def test_long_topic_that_is_replicated_anew_arrives_once(self):
+        topic = self.namespace("long", is_two_way=False)
+        for site in (self.east, self.west):
+            site.subscribe(topic).close()
+        producer = self.east.client.create_producer(topic, batching_enabled=False)
+        for number in range(530):
+            producer.send(str(number).encode())
+        self.east.wait_sent(topic)
+        self.east.ask("POST", "namespaces/public/long/replication", ["east"])
+        wait_until("the cursor is gone",
+                   lambda: "pulsar.repl.west" not in self.east.topic("GET", topic, "/internalStats")["cursors"])
+        for number in range(530, 550):
+            producer.send(str(number).encode())
+        self.assertGreaterEqual(len(self.east.topic("GET", topic, "/internalStats")["ledgers"]), 550)
+        self.east.ask("POST", "namespaces/public/long/replication", ["east", "west"])
+        self.east.wait_sent(topic)
+        self.assertEqual(self.west.content(topic), list(range(550)))
+
+
 if __name__ == "__main__":
     unittest.main()
