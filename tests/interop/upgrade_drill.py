@@ -1,11 +1,12 @@
 """Upgrades a cluster from the last release and downgrades it, one server at a time as docs/upgrade.md says, under
-clients of Pulsar, Kafka, MQTT and AMQP with TLS, tokens and grants:
+clients of Pulsar, Kafka, MQTT, AMQP and RocketMQ with TLS, tokens and grants:
 
     unshare --map-root-user --net build/venv/bin/python -m tests.interop.upgrade_drill [--brokers 3]
 
-The clients and the count of their messages are those of k8s/test/day.py. Each release reads a backlog that the other
-has written. The drill fails if a confirmed message is lost, damaged, stored twice or out of order, if a send fails, or
-if a role without a grant can publish. Only the AMQP publish whose connection ends may stay unconfirmed.
+The clients, except RocketMQ's, and the count of their messages are those of k8s/test/day.py. Each release reads a
+backlog that the other has written. The drill fails if a confirmed message is lost, damaged, stored twice or out of
+order, if a send fails, or if a role without a grant can publish. Only the AMQP publish whose connection ends may stay
+unconfirmed, and only a message that RocketMQ's client has repeated may be stored twice.
 
 All clients share this process. More --burst or --hold needs an idle machine, or the backlogs are read too slowly.
 """
@@ -13,8 +14,10 @@ All clients share this process. More --burst or --hold needs an idle machine, or
 import argparse
 import contextlib
 import importlib.util
+import json
 import os
 import socket
+import ssl
 import subprocess
 import sys
 import tempfile
@@ -33,15 +36,22 @@ from tests.interop.support.balancer import Balancer
 from tests.interop.support.kafka_servers import QUICK
 from tests.interop.support.own_network import start_loopback
 from tests.interop.support.protocol_clients import CLIENTS, AmqpClient, Message, Refused
+from tests.interop.support.rocketmq_wire import Wire
 from tests.interop.support.servers import ROOT, free_ports, program
 from tests.interop.support.tiers import Tiers
 
 FORMER = "332329e19"
-PORTS = {"pulsar": 6651, "kafka": 9092, "mqtt": 8883, "amqp": 5671}  # of the balancers, where day_clients.py connects
+# of the balancers, where the clients connect
+PORTS = {"pulsar": 6651, "kafka": 9092, "mqtt": 8883, "amqp": 5671, "rocketmq": 9876}
 SPACE, PROBE = "public/default", "public/default/probe"
 ADMIN, APPLICATION, STRANGER = (token({"sub": role}) for role in ("root", "application", "stranger"))
 DENIALS = {"pulsar": "AuthorizationError", "kafka": "AUTHORIZATION_FAILED", "mqtt": "Not authorized",
-           "amqp": "NOT_ALLOWED"}
+           "amqp": "NOT_ALLOWED", "rocketmq": "(16, "}
+# What "Downgrade to 0.4" in CHANGELOG.md asks of a cluster like this one, beyond the keys that it has from the start
+DOWNGRADE_KEYS = {
+    "broker": {"tlsHostnameVerificationEnabled": "true", "bookkeeper_tlsHostnameVerificationEnabled": "true",
+               "brokerDeleteInactiveTopicsEnabled": "false"},
+    "bookie": {"tlsHostnameVerificationEnabled": "true"}, "meta": {}}
 PATIENCE_S, POLL_S = 180, 0.3
 
 
@@ -67,9 +77,10 @@ class Cluster(Tiers):
         for bookie in self.bookies:
             bookie.keys["autoRecoveryDaemonEnabled"] = "true"
         for broker in self.brokers:
-            kafka, mqtt, amqp = free_ports(3)
+            kafka, mqtt, amqp, rocketmq = free_ports(4)
             broker.plain = RunningListeners(broker.keys["brokerServicePort"], broker.keys["webServicePort"],
                                             kafka, mqtt, amqp)
+            broker.plain.rocketmq_ports = {SPACE: rocketmq}
             broker.tls = tls = dict(zip(PORTS, free_ports(len(PORTS))))
             broker.keys |= dict(line.split("=", 1) for line in (*teams.TOKENS, *QUICK)) | {
                 "tlsCertificateFilePath": self.path("server.pem"), "tlsKeyFilePath": self.path("server.key"),
@@ -77,10 +88,14 @@ class Cluster(Tiers):
                 "kafkaListeners": f"SASL_PLAINTEXT://127.0.0.1:{kafka},SASL_SSL://127.0.0.1:{tls['kafka']}",
                 "mqttListeners": f"mqtt://127.0.0.1:{mqtt},mqtt+ssl://127.0.0.1:{tls['mqtt']}",
                 "amqpListeners": f"amqp://127.0.0.1:{amqp},amqps://127.0.0.1:{tls['amqp']}",
+                "rocketmqListeners": f"rocketmq://127.0.0.1:{rocketmq},rocketmq+ssl://127.0.0.1:{tls['rocketmq']}",
                 "brokerDeduplicationEnabled": "true", "loadBalancerSheddingEnabled": "true"}
 
+    def command(self, *words):
+        return self.brokers[0].run(*words, "--admin-url", self.brokers[0].http, "--token", ADMIN)
+
     def admin(self, *words):
-        done = self.brokers[0].run("admin", *words, "--admin-url", self.brokers[0].http, "--token", ADMIN)
+        done = self.command("admin", *words)
         assert done.returncode == 0, done.stderr
 
     def prepare(self):
@@ -88,6 +103,17 @@ class Cluster(Tiers):
         self.admin("topics", "create", PROBE)
         with AmqpClient(self.brokers[0].plain, PROBE, APPLICATION) as client:
             client.declare_route()
+
+    def check_files(self):
+        for server in self.metas + self.bookies + self.brokers:
+            done = server.run("config", "check", server.command, server.write())
+            assert done.returncode == 0, f"{server.name}: {done.stdout}{done.stderr}"
+
+    def has_sound_bookies(self):
+        state = json.loads(self.command("status", "--json").stdout)
+        return ([row["state"] for row in state["bookies"] or ()] == ["writable"] * len(self.bookies) and
+                state["underReplicatedCount"] == 0 and
+                not any(problem["kind"] == "bookieInDoubt" for problem in state["problems"]))
 
     def upgrade_order(self):
         return sorted(self.metas, key=lambda meta: "Mode: leader" in meta.word("srvr")) + self.bookies + self.brokers
@@ -98,8 +124,7 @@ class Cluster(Tiers):
             address = f"127.0.0.1:{server.keys['admin.serverPort']}"
             return '"serving" : true' in server.run("meta", "status", "--admin", address).stdout
         if server in self.bookies:
-            rows = server.run("bookie", "list", "--config", server.file).stdout.splitlines()
-            return any(server.address in row and "writable" in row for row in rows)
+            return self.has_sound_bookies()
         return teams.request(server.keys["webServicePort"], "GET", "/ready")[0] == 200
 
     def restart(self, server):
@@ -124,6 +149,82 @@ def check_grants(broker):
         assert DENIALS[route] in answer, f"{route} at {broker.name}: a role without a grant got {answer}"
 
 
+class RocketMq:
+    """A route like those of day_clients.py: a queue for each lane, and a group for each reader. Python has no client,
+    so it speaks the wire and acts as Java's does: after a lost connection or the code UNAVAILABLE, a send is repeated
+    twice at most. A reader then goes on from its group's offsets."""
+
+    name, ATTEMPTS, UNAVAILABLE, NOTHING_NEW = "rocketmq", 3, 14, (19, 20)
+    repeated: set[bytes] = set()  # These messages may be stored twice (docs/rocketmq.md, "Sending").
+
+    class Interrupted(Exception):
+        pass
+
+    def __init__(self, day):
+        self.day = day
+
+    def connect(self, key=APPLICATION):
+        context = ssl.create_default_context(cafile=journal.AUTHORITY)
+        plain = socket.create_connection(("127.0.0.1", PORTS[self.name]), PATIENCE_S)
+        return Wire(context.wrap_socket(plain, server_hostname="127.0.0.1"), key)
+
+    def checked(self, answer, *codes):
+        if answer.code == self.UNAVAILABLE:
+            raise self.Interrupted(answer.remark)
+        return answer if answer.code in codes else answer.ok()
+
+    def prepare(self):
+        with self.connect(ADMIN) as wire:
+            wire.create(self.name, len(journal.LANES)).ok()
+
+    @contextlib.contextmanager
+    def publisher(self, lane):
+        wire = None
+
+        def send(data, done):
+            nonlocal wire
+            for _ in range(self.ATTEMPTS):
+                try:
+                    wire = wire or stack.enter_context(self.connect())
+                    self.checked(wire.send(self.name, data, lane))
+                    return done(True)
+                except (self.Interrupted, ConnectionError, ssl.SSLEOFError) as error:
+                    self.day.log(f"{self.name}, lane {lane}: {error!r}")
+                    self.repeated.add(data)
+                    if not isinstance(error, self.Interrupted):
+                        stack.close()
+                        wire = None
+            done(False)
+
+        with contextlib.ExitStack() as stack:
+            yield send, time.sleep
+
+    def pull(self, wire, group, lane, offset, handle):
+        """Returns the next offset."""
+        answer = self.checked(wire.pull(group, self.name, offset, lane), *self.NOTHING_NEW)
+        for message in answer.messages():
+            handle(message.body, journal.REDELIVERED if message.body in self.repeated else str(message.offset))
+        if (following := answer.number("nextBeginOffset")) != offset:
+            self.checked(wire.commit(group, self.name, following, lane))
+        return following
+
+    def read(self, reader, handle):
+        """day.serve() calls it again after an interruption."""
+        group = f"{self.name}-{reader}"
+        try:
+            with self.connect() as wire:
+                self.checked(wire.heartbeat(reader, {group: {self.name: "*"}}))
+                offsets = [self.checked(wire.committed(group, self.name, lane)).number("offset")
+                           for lane in journal.LANES]
+                while not self.day.ended.is_set():
+                    former, offsets = offsets, [self.pull(wire, group, *place, handle) for place in enumerate(offsets)]
+                    if offsets == former:
+                        time.sleep(POLL_S)
+        except (self.Interrupted, ConnectionError, ssl.SSLEOFError) as error:
+            self.day.log(f"{group}: {error!r}")
+            time.sleep(POLL_S)
+
+
 class Clients:
     def __init__(self, cluster, burst):
         self.burst, self.running = burst, {}  # by route and job: the event that ends it, and its threads
@@ -138,7 +239,7 @@ class Clients:
         day = importlib.util.module_from_spec(spec := importlib.util.find_spec("k8s.test.day_clients"))
         spec.loader.exec_module(day)
         day.BURST = self.burst
-        return day, day.ROUTES[route][0](route, "127.0.0.1")
+        return day, RocketMq(day) if route == RocketMq.name else day.ROUTES[route][0](route, "127.0.0.1")
 
     def prepare(self):
         for _, client in map(self.load, PORTS):
@@ -171,6 +272,7 @@ def await_flow(reader="live"):
 
 def roll(cluster, clients, hold_s, downgrades):
     begin, servers = time.time(), cluster.upgrade_order()
+    cluster.check_files()
     for server in reversed(servers) if downgrades else servers:
         print(time.strftime("%T"), "restarting", server.name, flush=True)
         cluster.restart(server)
@@ -187,10 +289,10 @@ def roll(cluster, clients, hold_s, downgrades):
 
 def judge():
     faults = []
-    print(f"{'':15}", *(f"{name:>10}" for name in asdict(journal.Counts())))
+    print(f"{'':17}", *(f"{name:>10}" for name in asdict(journal.Counts())))
     for route, reader in product(PORTS, journal.READERS):
         counts = asdict(journal.count(route, reader))
-        print(f"{route:7}{reader:8}", *(f"{number:10}" for number in counts.values()))
+        print(f"{route:9}{reader:8}", *(f"{number:10}" for number in counts.values()))
         faults += [f"{route} {reader}: {counts[name]} {name}"
                    for name in ("lost", "damaged", "twice", "stale", "disordered") if counts[name]]
     return faults + [f"{route}: {count} times '{event}'" for route, event in product(PORTS, ("failed", "error"))
@@ -214,6 +316,8 @@ def drill(options, folder, stack):
     clients.stop("backlog")
     await_flow()
     time.sleep(options.hold)
+    for server in cluster.upgrade_order():
+        server.keys |= DOWNGRADE_KEYS[server.command]
     install(former)
     roll(cluster, clients, options.hold, downgrades=True)
     clients.stop("publish")
