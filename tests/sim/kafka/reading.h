@@ -6,7 +6,7 @@
 #include "tests/sim/kafka/client.h"
 #include "tests/sim/service/fetching.h"
 
-enum { READING_VERSION = 12 };
+enum { READING_VERSION = 10 };  // the last one in which a gap is a batch without records
 
 extern struct sim_kafka_client reading;
 extern unsigned reading_log_reads;  // of all topics; counted by the wrapper in test_losses.c

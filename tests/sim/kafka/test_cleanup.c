@@ -103,7 +103,7 @@ static const char *log_read(void) {
         cr_assert_lt(i, TRIES);
         sim_kafka_find_leader(&client, partition);
         const struct proto_kafka_fetch_response *response =
-            SIM_KAFKA_CALL(&client, fetch, 12, sim_kafka_fetch(&client.arena, partition, offset));
+            SIM_KAFKA_CALL(&client, fetch, 10, sim_kafka_fetch(&client.arena, partition, offset));
         const struct proto_kafka_fetch_response_partition *result =
             response ? response->responses[0].partitions : NULL;
         if (result && result->error_code == PROTO_KAFKA_OFFSET_OUT_OF_RANGE)

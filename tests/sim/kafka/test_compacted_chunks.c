@@ -110,7 +110,7 @@ Test(sim_compacted_chunks, a_message_whose_end_was_sent_again_stays_whole) {
     }
 }
 
-Test(sim_compacted_chunks, a_gap_is_a_marker_only_in_the_version_of_kafkajs) {
+Test(sim_compacted_chunks, a_gap_is_a_marker_from_version_11_on) {
     begin(true);
     chunks_store('a', "01");
     cr_assert_str_eq(reading_from(0), "");
@@ -118,7 +118,7 @@ Test(sim_compacted_chunks, a_gap_is_a_marker_only_in_the_version_of_kafkajs) {
         const struct proto_kafka_fetch_response_partition *result =
             reading_partition(SIM_KAFKA_CALL(&reading, fetch, version, reading_request(0)));
         cr_expect_gt(result->records.bytes.size, 0);
-        cr_expect_str_eq(reading_text(result), version == 11 ? "1:-" : "");
+        cr_expect_str_eq(reading_text(result), version >= 11 ? "1:-" : "");
     }
     reading_close();
 }

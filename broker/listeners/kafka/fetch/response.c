@@ -13,7 +13,7 @@
 
 enum {
     STORAGE_ERROR_SINCE = 6,
-    KAFKAJS_VERSION = 11,
+    MARKERS_SINCE = 11,
     BUSY_CONVERTED_BYTES_MAX = 512 << 10,
     SHARED_BYTES_MIN = 512,  // smaller records are cheaper to copy than to refer to
     THROTTLE_MAX_MS = 1000   // the client pauses for all partitions, also for those without a rate
@@ -58,11 +58,12 @@ static void batch_rest_copy_or_share(struct filling *self, struct proto_kafka_re
                                (struct rt_slice){entry.slab, rest.data, rest.size});
 }
 
-// Whether a gap in the offsets is sent as a transaction marker, since kafkajs gets stuck at an
-// empty batch. kafka-go and kafka-python 2.0 would hand a marker to the application, but they fetch
-// with older versions.
+// Whether a gap in the offsets is sent as a transaction marker. kafkajs gets stuck at an empty
+// batch. librdkafka takes one that comes alone for a record above its fetch size: it doubles that
+// size, and from 1 GiB on reports an error. kafka-go and kafka-python 2.0 would hand a marker to
+// the application, but they fetch with older versions.
 static bool gap_needs_txn_marker(const struct filling *self, bool has_transactions) {
-    return has_transactions || self->request->header.api_version == KAFKAJS_VERSION;
+    return has_transactions || self->request->header.api_version >= MARKERS_SINCE;
 }
 
 // Fills `records` and returns how many entries it has used. The first batch of a response may
