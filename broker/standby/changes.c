@@ -108,14 +108,25 @@ void standby_head_read(struct rt_reader *r, struct standby_head *head) {
 
 // PATHS
 
-bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root) {
+// Whether the path lies in a subtree that is not copied or, with `counts_parents`, above one.
+static bool path_is_local(struct rt_bytes path, const char *ledgers_root, bool counts_parents) {
     const char *const local[] = {ledgers_root,   "/zookeeper",     BACKUP_RECORDS,
                                  "/loadbalance", "/bookies",       "/admin/ledger-instance",
                                  "/namespace",   "/admin/restore", "/pulsar/migration-coordinator"};
     for (size_t i = 0; i < sizeof(local) / sizeof(local[0]); i++) {
-        if (meta_path_is_within(path, rt_bytes_of(local[i]))) return false;
+        const struct rt_bytes root = rt_bytes_of(local[i]);
+        if (meta_path_is_within(path, root)) return true;
+        if (counts_parents && meta_path_is_within(root, path)) return true;
     }
-    return path.size > 1;
+    return path.size <= 1;
+}
+
+bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root) {
+    return !path_is_local(path, ledgers_root, false);
+}
+
+bool standby_path_is_removable(struct rt_bytes path, const char *ledgers_root) {
+    return !path_is_local(path, ledgers_root, true);
 }
 
 bool standby_path_is_ledger(struct rt_bytes path, const char *ledgers_root, int64_t *id) {

@@ -55,6 +55,8 @@ void standby_head_read(struct rt_reader *r, struct standby_head *head);  // the 
 // Whether a node is copied unchanged. Nodes about one cluster's servers and backups are not copied,
 // and ledgers are copied separately by id.
 bool standby_path_is_copied(struct rt_bytes path, const char *ledgers_root);
+// Whether a standby deletes the node if its primary lacks it. Parents of its own nodes stay.
+bool standby_path_is_removable(struct rt_bytes path, const char *ledgers_root);
 bool standby_path_is_ledger(struct rt_bytes path, const char *ledgers_root, int64_t *id);
 
 #endif

@@ -118,7 +118,7 @@ static void leftover_deletes_write(struct standby_follower *self, struct rt_aren
     rt_list_each (link, &self->tree.changes) {
         const struct backup_node *node = rt_container_of(link, struct backup_node, change);
         if (node->exists &&
-            standby_path_is_copied(rt_bytes_of(node->path), self->pair->access.root))
+            standby_path_is_removable(rt_bytes_of(node->path), self->pair->access.root))
             standby_gone_write(&self->changes, rt_bytes_of(node->path));
     }
     for (const struct standby_copy *copy = self->copies.table; copy; copy = copy->hh.next) {
