@@ -41,24 +41,57 @@ static const char *partial_file_path(struct export *self, enum export_kind kind)
     return path_of(self, ".", rt_arena_print(&self->run->arena, ".%s.partial", folders[kind]));
 }
 
-static void partial_file_flush(struct export *self, enum export_kind kind) {
-    struct export_file *draft = &self->files[kind];
+static void draft_open(struct export *self, struct export_file *draft, const char *path) {
+    const unsigned flags = RT_FILE_READ | RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET;
     struct rt_why why;
-    if (!draft->file && !self->has_failed) {
-        const char *path = partial_file_path(self, kind);
-        file_remove(self, path);
-        write_result_check(self,
-                           rt_file_open_now(self->run->session.machine, path,
-                                            RT_FILE_WRITE | RT_FILE_CREATE | RT_FILE_SECRET,
-                                            &draft->file, &why),
-                           path);
-    }
+    file_remove(self, path);
+    write_result_check(
+        self, rt_file_open_now(self->run->session.machine, path, flags, &draft->file, &why), path);
+}
+
+static void draft_flush(struct export *self, struct export_file *draft) {
     if (!self->has_failed && draft->pending.size)
         write_result_check(
             self, rt_file_write_now(draft->file, draft->size, rt_buf_bytes(&draft->pending)),
             rt_file_path(draft->file));
     draft->size += draft->pending.size;
     rt_buf_clear(&draft->pending);
+}
+
+static void draft_close(struct export_file *draft) {
+    if (draft->file) rt_file_close_now(draft->file);
+    rt_buf_fini(&draft->pending);
+    *draft = (struct export_file){0};
+}
+
+static void partial_file_flush(struct export *self, enum export_kind kind) {
+    struct export_file *draft = &self->files[kind];
+    if (!draft->file && !self->has_failed) draft_open(self, draft, partial_file_path(self, kind));
+    draft_flush(self, draft);
+}
+
+uint64_t export_spill_append(struct export *self, struct rt_bytes bytes) {
+    struct export_file *spill = &self->spill;
+    const uint64_t offset = spill->size + spill->pending.size;
+    if (!spill->file && !self->has_failed) {
+        const char *path = path_of(self, ".", ".spill");
+        draft_open(self, spill, path);
+        file_remove(self, path);
+    }
+    rt_buf_append(&spill->pending, bytes);
+    if (spill->pending.size >= FLUSH_BYTES) draft_flush(self, spill);
+    return offset;
+}
+
+bool export_spill_read(struct export *self, uint64_t offset, size_t size, struct rt_buf *out) {
+    struct export_file *spill = &self->spill;
+    draft_flush(self, spill);
+    if (self->has_failed) return false;
+    rt_buf_clear(out);
+    rt_buf_reserve(out, size);
+    const rt_err err = rt_file_read_now(spill->file, offset, out->data, size, &out->size);
+    return write_result_check(self, !err && out->size < size ? RT_ECORRUPT : err,
+                              rt_file_path(spill->file));
 }
 
 void export_line_append(struct export *self, enum export_kind kind, struct rt_bytes line) {
@@ -81,9 +114,7 @@ static void partial_file_commit(struct export *self, enum export_kind kind, cons
         write_result_check(self, rt_path_rename_now(machine, partial_file_path(self, kind), path),
                            path))
         write_result_check(self, rt_dir_sync_now(machine, parent), parent);
-    if (draft->file) rt_file_close_now(draft->file);
-    rt_buf_fini(&draft->pending);
-    *draft = (struct export_file){0};
+    draft_close(draft);
 }
 
 static void text_save(struct export *self, const char *name, struct rt_bytes text) {
@@ -265,6 +296,7 @@ static void topics_export(struct export *self, struct rt_buf *changed) {
     }
     rt_buf_fini(&logs);
     export_copies_free(self);
+    draft_close(&self->spill);
     if (!self->has_failed) totals_print(self, totals);
 }
 

@@ -30,6 +30,7 @@ struct export {
     struct export_copies *copies;            // of all topics
     uint64_t holders;                        // of copies: inboxes and retained values, so far
     struct export_file files[EXPORT_KINDS];  // of the current topic
+    struct export_file spill;                // the bytes of the copies; it never gets a name
     json_t *gaps;                            // has a member for each thing that is not exported
     bool has_gap;                            // in the current topic
     bool has_failed;                         // the export cannot go on, and the reason was printed
@@ -37,6 +38,10 @@ struct export {
 
 // cmd_export.c
 void export_line_append(struct export *self, enum export_kind kind, struct rt_bytes line);
+// Returns the offset of the bytes in the spill.
+uint64_t export_spill_append(struct export *self, struct rt_bytes bytes);
+// Replaces the content of `out`. Returns false if the export has failed.
+bool export_spill_read(struct export *self, uint64_t offset, size_t size, struct rt_buf *out);
 
 // export_ledger.c: reads the ledgers of a log, and reports what is unreadable as a gap.
 void export_gap_report(struct export *self, const char *format, ...) RT_PRINTF(2, 3);
@@ -82,7 +87,7 @@ void export_sessions_read(struct export *export, const struct export_log *log);
 // `copies` is a list with a member for each data topic.
 const char *export_copies_topic(const struct export_copies *copies);
 struct export_copies *export_copies_next(const struct export_copies *copies);
-// Drops a copy of the message, since the topic still has it.
+// Drops a copy of the message, since the topic still has it. `message->topic` outlasts the copies.
 void export_copy_match(struct export_copies *copies, const struct client_message *message);
 void export_copies_write(struct export *export, struct export_copies *copies);
 void export_copies_free(struct export *export);

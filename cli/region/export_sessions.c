@@ -2,8 +2,9 @@
 // for sessions or is retained. This file collects those copies from beyond the fork.
 //
 // A copy does not name its place in the topic, so messages are told apart by their content. Equal
-// ones are exported as often as a single holder has them, less those that the topic still has. The
-// copies stay in memory until the export ends.
+// ones are exported as often as a single holder has them, less those that the topic still has.
+// Their bytes wait in the spill, a file. Memory has an index of them, and the state of one shard at
+// a time.
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,6 +17,7 @@
 #include "cli/region/export.h"
 #include "runtime/digest/sha256.h"
 #include "runtime/hash.h"
+#include "runtime/text/base64.h"
 
 // A message that is not known to be new counts as older if it was published so long before the cut.
 // The margin covers the wait for its receipt, and the clocks of producers.
@@ -40,11 +42,22 @@ struct copy {
     bool is_new, is_in_topic;
 };
 
+// An MQTT topic of which a data topic has copies.
+struct name {
+    const char *partition;  // where the data topic still has this name; NULL: nowhere
+    bool has_value;         // one of the copies is its retained value
+    UT_hash_handle hh;
+};
+
 struct content {
     struct export_copies *topic;
-    struct content *next;         // with the same digest
-    struct mqtt_message message;  // borrows from `encoded`
-    struct rt_bytes encoded;
+    struct name *name;
+    struct content *next;            // with the same likeness
+    uint8_t digest[RT_SHA256_SIZE];  // of the encoded message
+    uint64_t offset;                 // of that in the spill
+    uint64_t published_ms;
+    uint32_t size;
+    bool retain, is_value;
     struct copy *copies;
     uint64_t holder;       // the last one that had it
     struct copy **unseen;  // the link to the first copy that this holder has not had
@@ -60,9 +73,10 @@ struct likeness {
 struct export_copies {
     const char *topic;
     struct likeness *likenesses;
+    struct name *names;
     struct rt_buf all;  // struct copy *
     struct rt_arena arena;
-    struct rt_buf scratch;
+    struct rt_buf scratch, key;
     uint64_t last_serial;
     uint64_t holder;       // the last one that had a copy
     struct rank previous;  // of that copy
@@ -91,6 +105,12 @@ static struct likeness *likeness_find(struct export_copies *self, uint64_t time_
     return likeness;
 }
 
+static struct name *name_find(const struct export_copies *self, struct rt_bytes text) {
+    struct name *name = NULL;
+    if (text.size) HASH_FIND(hh, self->names, text.data, text.size, name);
+    return name;
+}
+
 // COLLECTING
 
 static struct export_copies *topic_ensure(struct export *export, struct rt_bytes space,
@@ -112,9 +132,19 @@ static struct export_copies *topic_ensure(struct export *export, struct rt_bytes
     return self;
 }
 
-static struct content *content_ensure(struct export *export, const struct mqtt_held_message *held) {
-    const struct mqtt_message message = mqtt_message_decode_valid(held->encoded);
-    struct export_copies *self = topic_ensure(export, held->space, message.origin);
+static struct name *name_ensure(struct export_copies *self, struct rt_bytes text) {
+    struct name *name = name_find(self, text);
+    if (name) return name;
+    const struct rt_bytes key = rt_arena_copy(&self->arena, text);
+    name = rt_arena_zero(&self->arena, 1, sizeof(*name));
+    HASH_ADD_KEYPTR(hh, self->names, key.data, key.size, name);
+    return name;
+}
+
+static void *content_ensure(void *context, struct rt_bytes space, struct rt_bytes encoded) {
+    struct export *export = context;
+    const struct mqtt_message message = mqtt_message_decode_valid(encoded);
+    struct export_copies *self = topic_ensure(export, space, message.origin);
     uint8_t digest[RT_SHA256_SIZE];
     struct likeness *likeness =
         likeness_find(self, message.published_ms, message.topic, message.payload, digest);
@@ -124,22 +154,28 @@ static struct content *content_ensure(struct export *export, const struct mqtt_h
         HASH_ADD(hh, self->likenesses, digest, sizeof(digest), likeness);
     }
     struct content *content = likeness->contents;
-    while (content && !rt_bytes_equal(content->encoded, held->encoded)) content = content->next;
+    rt_sha256_of(encoded, digest);
+    while (content && memcmp(content->digest, digest, sizeof(digest)) != 0) content = content->next;
     if (content) return content;
     content = rt_arena_alloc(&self->arena, sizeof(*content));
     *content = (struct content){.topic = self,
+                                .name = name_ensure(self, message.topic),
                                 .next = likeness->contents,
-                                .encoded = rt_arena_copy(&self->arena, held->encoded)};
-    content->message = mqtt_message_decode_valid(content->encoded);
+                                .offset = export_spill_append(export, encoded),
+                                .published_ms = message.published_ms,
+                                .size = (uint32_t)encoded.size,
+                                .retain = message.retain};
+    memcpy(content->digest, digest, sizeof(digest));
     return likeness->contents = content;
 }
 
 // A known copy moves behind the holder's previous one, since another holder may have lacked that.
 static void held_message_add(void *context, const struct mqtt_held_message *held) {
     struct export *export = context;
-    if (!*held->memo) *held->memo = content_ensure(export, held);
-    struct content *content = *held->memo;
+    struct content *content = held->kept;
     struct export_copies *self = content->topic;
+    content->is_value |= held->is_value;
+    content->name->has_value |= held->is_value;
     export->holders += held->is_first;
     if (content->holder != export->holders) content->unseen = &content->copies;
     if (self->holder != export->holders) self->previous = (struct rank){0};
@@ -148,14 +184,14 @@ static void held_message_add(void *context, const struct mqtt_held_message *held
     if (!copy) {
         copy = *content->unseen = rt_arena_zero(&self->arena, 1, sizeof(*copy));
         copy->content = content;
-        copy->rank = (struct rank){content->message.published_ms, ++self->last_serial};
+        copy->rank = (struct rank){content->published_ms, ++self->last_serial};
         rt_buf_append(&self->all, RT_BYTES(&copy, sizeof(struct copy *)));
     }
     if (rank_compare(copy->rank, self->previous) < 0)
         copy->rank = (struct rank){self->previous.time_ms, ++self->last_serial};
     self->previous = copy->rank;
     // Each new subscription gets a new copy of a retained message, however old that is.
-    copy->is_new |= held->is_new && !content->message.retain;
+    copy->is_new |= held->is_new && !content->retain;
     content->unseen = &copy->next;
 }
 
@@ -197,13 +233,13 @@ void export_sessions_read(struct export *export, const struct export_log *log) {
         return;
     struct shard self = {.reading = {export, log->topic, log->managed, entry_process, 0, 0},
                          .log = log,
-                         .held = mqtt_held_open()};
+                         .held = mqtt_held_open(content_ensure, export)};
     round_run(&self, mqtt_held_survey, false);
     if (self.entries) {
         round_run(&self, mqtt_held_replay, true);
         if (!self.err) self.err = mqtt_held_replay_end(self.held);
         round_run(&self, mqtt_held_fetch, false);
-        if (!self.err) self.err = mqtt_held_visit(self.held, held_message_add, export);
+        if (!self.err) self.err = mqtt_held_visit(self.held, held_message_add);
     }
     if (self.err && !export->has_failed)
         export_gap_report(export, "%s, with retained messages and those for MQTT sessions: %s",
@@ -215,9 +251,14 @@ void export_sessions_read(struct export *export, const struct export_log *log) {
 
 void export_copy_match(struct export_copies *self, const struct client_message *message) {
     uint8_t digest[RT_SHA256_SIZE];
+    rt_buf_clear(&self->key);
+    const bool is_decoded = message->key_is_base64 && !rt_base64_decode(message->key, &self->key);
+    const struct rt_bytes key = is_decoded ? rt_buf_bytes(&self->key) : message->key;
     const struct likeness *likeness =
-        likeness_find(self, message->publish_time_ms, message->key, message->data, digest);
+        likeness_find(self, message->publish_time_ms, key, message->data, digest);
+    struct name *name = name_find(self, key);
     struct copy *newest = NULL;
+    if (name && !name->partition) name->partition = message->topic;
     if (!likeness) return;
     for (const struct content *content = likeness->contents; content; content = content->next) {
         for (struct copy *copy = content->copies; copy; copy = copy->next) {
@@ -233,20 +274,28 @@ static int copy_compare(const void *a, const void *b) {
     return rank_compare(x->rank, y->rank);
 }
 
-static void copy_encode(const struct copy *copy, struct mqtt_conversion *conversion,
-                        struct rt_buf *line) {
-    const struct mqtt_message *held = &copy->content->message;
+// The order of different holders is not certain, so a retained message that has been replaced loses
+// its flag. So does a deletion that a value has followed.
+static bool is_replaced(const struct content *content, const struct mqtt_message *message) {
+    return message->payload.size ? !content->is_value : content->name->has_value;
+}
+
+// Names the partition of the later messages with this name, so that an import keeps their order.
+static void content_encode(const struct content *content, struct rt_bytes encoded,
+                           struct mqtt_conversion *conversion, struct rt_buf *line) {
+    struct mqtt_message held = mqtt_message_decode_valid(encoded);
     struct broker_message stored;
-    mqtt_message_to_broker(conversion, &(struct mqtt_route){0}, held, &stored);
+    held.retain &= !is_replaced(content, &held);
+    mqtt_message_to_broker(conversion, &(struct mqtt_route){0}, &held, &stored);
     const struct client_message message = {
         .id = {.ledger = -1, .entry = -1, .partition = -1, .batch_index = -1},
-        .topic = copy->content->topic->topic,
-        .data = held->payload,
+        .topic = content->name->partition ? content->name->partition : content->topic->topic,
+        .data = held.payload,
         .key = stored.key,
         .has_key = true,
         .properties = stored.properties,
         .properties_count = stored.properties_count,
-        .publish_time_ms = held->published_ms};
+        .publish_time_ms = held.published_ms};
     message_json_encode(&message, -1, line);
 }
 
@@ -255,16 +304,19 @@ void export_copies_write(struct export *export, struct export_copies *self) {
     struct copy **all = (struct copy **)self->all.data;
     const size_t count = self->all.size / sizeof(struct copy *);
     struct mqtt_conversion conversion = {0};
-    qsort((void *)all, count, sizeof(struct copy *), copy_compare);
+    struct rt_buf encoded = {0};
+    if (count) qsort((void *)all, count, sizeof(struct copy *), copy_compare);
     for (size_t i = 0; i < count; i++) {
+        const struct content *content = all[i]->content;
         if (all[i]->is_in_topic) continue;
-        const bool is_older =
-            !all[i]->is_new && all[i]->content->message.published_ms < fork_ms - OLDER_MS;
+        if (!export_spill_read(export, content->offset, content->size, &encoded)) break;
+        const bool is_older = !all[i]->is_new && content->published_ms < fork_ms - OLDER_MS;
         rt_buf_clear(&self->scratch);
-        copy_encode(all[i], &conversion, &self->scratch);
+        content_encode(content, rt_buf_bytes(&encoded), &conversion, &self->scratch);
         export_line_append(export, is_older ? EXPORT_OLDER : EXPORT_MESSAGES,
                            rt_buf_bytes(&self->scratch));
     }
+    rt_buf_fini(&encoded);
     mqtt_conversion_fini(&conversion);
 }
 
@@ -273,8 +325,10 @@ void export_copies_free(struct export *export) {
     HASH_ITER (hh, export->copies, self, next) {
         HASH_DEL(export->copies, self);
         HASH_CLEAR(hh, self->likenesses);
+        HASH_CLEAR(hh, self->names);
         rt_buf_fini(&self->all);
         rt_buf_fini(&self->scratch);
+        rt_buf_fini(&self->key);
         rt_arena_fini(&self->arena);
         rt_free(self);
     }

@@ -60,6 +60,11 @@ def contents(lines):
 
 class PairCase(unittest.TestCase):
     SETTINGS = ("defaultRetentionTimeInMinutes=-1", "defaultRetentionSizeInMB=-1")
+    NAMESPACES = (SPACE,)
+
+    @classmethod
+    def east_create(cls, config):
+        return Member(config, namespaces=cls.NAMESPACES)
 
     @classmethod
     def setUpClass(cls):
@@ -73,7 +78,8 @@ class PairCase(unittest.TestCase):
                   f"fileSystemURI=file://{cls.folder}/bucket", "managedLedgerOffloadDeletionLagMs=0",
                   "retentionCheckIntervalInSeconds=1"]
         cls.west = cls.enterClassContext(Member([*config, "geminga.regionName=west"]))
-        cls.east = cls.enterClassContext(Member([*config, "geminga.regionName=east", "geminga.startAsStandby=true"]))
+        cls.east = cls.enterClassContext(
+            cls.east_create([*config, "geminga.regionName=east", "geminga.startAsStandby=true"]))
         with PulsarClient(cls.west, f"{SPACE}/quiet") as client:
             client.send(*messages("old"))
         cls.order(cls.east, "pair", {"activeUrl": cls.west.http, "url": cls.east.http})
@@ -103,12 +109,12 @@ class PairCase(unittest.TestCase):
                    cls.key)
 
     @classmethod
-    def unload(cls, topic):
-        cls.east.ask("PUT", f"persistent/{SPACE}/{topic}/unload")
+    def unload(cls, topic, space=SPACE):
+        cls.east.ask("PUT", f"persistent/{space}/{topic}/unload")
 
     @classmethod
-    def ledgers(cls, topic):
-        return [row["ledgerId"] for row in cls.east.ask("GET", f"persistent/{SPACE}/{topic}/internalStats")["ledgers"]]
+    def ledgers(cls, topic, space=SPACE):
+        return [row["ledgerId"] for row in cls.east.ask("GET", f"persistent/{space}/{topic}/internalStats")["ledgers"]]
 
     @classmethod
     def deletion_await(cls, ledger):

@@ -9,8 +9,8 @@
 
 struct payload {
     struct mqtt_payload base;
-    struct rt_buf bytes;  // as far as they are fetched
-    void *memo;
+    struct rt_bytes space;  // borrows from a holder, after the replay
+    void *kept;
     UT_hash_handle hh;
 };
 
@@ -26,6 +26,10 @@ struct mqtt_held {
     struct mqtt_sessions sessions;
     struct payload *payloads;  // by number. After the replay they are sorted by place
     struct payload *unfetched;
+    struct rt_buf fetched;  // the first bytes of that one
+    mqtt_held_keep_fn *keep;
+    void (*visit)(void *context, const struct mqtt_held_message *message);
+    void *context;
     struct value *values;
     uint64_t first, last, checkpoint;  // entries, as the survey has found them
     uint64_t first_new_payload;
@@ -151,6 +155,47 @@ static rt_err record_survey(struct mqtt_held *self, const struct mqtt_record *re
     return RT_OK;
 }
 
+// HOLDERS
+
+struct holder {
+    struct rt_bytes space;
+    bool is_first, is_value;  // as in struct mqtt_held_message
+};
+
+static bool is_wanted(const struct mqtt_held *self, const struct payload *payload) {
+    return payload->base.holds && payload->base.entry >= self->first;
+}
+
+typedef void hold_fn(struct mqtt_held *self, struct holder holder, struct payload *payload);
+
+static void hold_pass(struct mqtt_held *self, struct holder *holder, struct mqtt_payload *base,
+                      hold_fn *call) {
+    struct payload *payload = rt_container_of(base, struct payload, base);
+    if (!is_wanted(self, payload)) return;
+    call(self, *holder, payload);
+    holder->is_first = false;
+}
+
+static void holds_walk(struct mqtt_held *self, hold_fn *call) {
+    const struct mqtt_sessions *sessions = &self->sessions;
+    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
+        const struct mqtt_session *session = sessions->slots[slot];
+        if (!session) continue;
+        struct holder holder = {.space = session->space->name, .is_first = true};
+        for (uint32_t i = 0; i < session->inbox.count; i++)
+            hold_pass(self, &holder, mqtt_inbox_at(&session->inbox, i)->payload, call);
+    }
+    if (sessions->broadcast.payload) {
+        struct holder holder = {.space = sessions->broadcast.space->name, .is_first = true};
+        hold_pass(self, &holder, sessions->broadcast.payload, call);
+    }
+    for (const struct value *value = self->values; value; value = value->hh.next) {
+        struct holder holder = {
+            .space = RT_BYTES(value->key, value->space_size), .is_first = true, .is_value = true};
+        hold_pass(self, &holder, &value->payload->base, call);
+    }
+}
+
 // ENTRIES
 
 // Drops a batch that its owner could not finish, and one whose beginning was not passed.
@@ -194,8 +239,8 @@ rt_err mqtt_held_replay(struct mqtt_held *self, uint64_t number, struct rt_bytes
     return batch_continue(self, &entry, record_replay);
 }
 
-static bool is_wanted(const struct mqtt_held *self, const struct payload *payload) {
-    return payload->base.holds && payload->base.entry >= self->first;
+static void space_note(struct mqtt_held *, struct holder holder, struct payload *payload) {
+    payload->space = holder.space;
 }
 
 static int place_compare(const struct payload *a, const struct payload *b) {
@@ -205,6 +250,7 @@ static int place_compare(const struct payload *a, const struct payload *b) {
 
 rt_err mqtt_held_replay_end(struct mqtt_held *self) {
     if (self->is_in_pass || self->next != self->last + 1) return RT_ECORRUPT;
+    holds_walk(self, space_note);
     HASH_SORT(self->payloads, place_compare);
     self->unfetched = self->payloads;
     return RT_OK;
@@ -212,76 +258,51 @@ rt_err mqtt_held_replay_end(struct mqtt_held *self) {
 
 rt_err mqtt_held_fetch(struct mqtt_held *self, uint64_t number, struct rt_bytes bytes) {
     struct mqtt_entry entry;
+    struct mqtt_message message;
+    struct rt_buf *fetched = &self->fetched;
     const rt_err err = mqtt_entry_decode(bytes, &entry);
     if (err) return err;
     for (struct payload *at; (at = self->unfetched); self->unfetched = at->hh.next) {
         if (!is_wanted(self, at)) continue;
-        const uint64_t place = (uint64_t)at->base.offset + at->bytes.size;
+        const uint64_t place = (uint64_t)at->base.offset + fetched->size;
         const uint64_t needed = at->base.entry + place / MQTT_PIECE_BYTES;
-        const size_t offset = place % MQTT_PIECE_BYTES, left = at->base.size - at->bytes.size;
+        const size_t offset = place % MQTT_PIECE_BYTES, left = at->base.size - fetched->size;
         const size_t size = left < MQTT_PIECE_BYTES - offset ? left : MQTT_PIECE_BYTES - offset;
         if (needed > number) break;
         if (needed < number || offset + size > entry.messages.size) return RT_ECORRUPT;
-        rt_buf_append(&at->bytes, RT_BYTES(entry.messages.data + offset, size));
+        rt_buf_append(fetched, RT_BYTES(entry.messages.data + offset, size));
         if (size < left) break;
+        if (!mqtt_message_decode(rt_buf_bytes(fetched), &message)) return RT_ECORRUPT;
+        at->kept = self->keep(self->context, at->space, rt_buf_bytes(fetched));
+        rt_buf_clear(fetched);
     }
     return RT_OK;
 }
 
 // THE RESULT
 
-struct visit {
-    struct mqtt_held *held;
-    void (*call)(void *context, const struct mqtt_held_message *message);
-    void *context;
-    struct mqtt_held_message message;
-};
-
-static void holder_begin(struct visit *visit, struct rt_bytes space) {
-    visit->message = (struct mqtt_held_message){.space = space, .is_first = true};
-}
-
-static void payload_visit(struct visit *visit, struct mqtt_payload *base) {
-    struct payload *payload = rt_container_of(base, struct payload, base);
-    const uint64_t first_new = visit->held->first_new_payload;
-    if (!is_wanted(visit->held, payload)) return;
-    visit->message.encoded = rt_buf_bytes(&payload->bytes);
-    visit->message.is_new = first_new && base->number >= first_new;
-    visit->message.memo = &payload->memo;
-    visit->call(visit->context, &visit->message);
-    visit->message.is_first = false;
+static void hold_visit(struct mqtt_held *self, struct holder holder, struct payload *payload) {
+    const uint64_t first_new = self->first_new_payload;
+    const struct mqtt_held_message message = {.kept = payload->kept,
+                                              .is_first = holder.is_first,
+                                              .is_value = holder.is_value,
+                                              .is_new =
+                                                  first_new && payload->base.number >= first_new};
+    self->visit(self->context, &message);
 }
 
 rt_err mqtt_held_visit(struct mqtt_held *self,
-                       void (*call)(void *context, const struct mqtt_held_message *message),
-                       void *context) {
-    const struct mqtt_sessions *sessions = &self->sessions;
-    struct visit visit = {.held = self, .call = call, .context = context};
-    struct mqtt_message message;
-    for (const struct payload *at = self->payloads; at; at = at->hh.next) {
-        if (is_wanted(self, at) && !mqtt_message_decode(rt_buf_bytes(&at->bytes), &message))
-            return RT_ECORRUPT;
-    }
-    for (uint32_t slot = 0; slot < sessions->slot_count; slot++) {
-        const struct mqtt_session *session = sessions->slots[slot];
-        if (!session) continue;
-        holder_begin(&visit, session->space->name);
-        for (uint32_t i = 0; i < session->inbox.count; i++)
-            payload_visit(&visit, mqtt_inbox_at(&session->inbox, i)->payload);
-    }
-    if (sessions->broadcast.payload) {
-        holder_begin(&visit, sessions->broadcast.space->name);
-        payload_visit(&visit, sessions->broadcast.payload);
-    }
-    for (const struct value *value = self->values; value; value = value->hh.next) {
-        holder_begin(&visit, RT_BYTES(value->key, value->space_size));
-        payload_visit(&visit, &value->payload->base);
-    }
+                       void (*visit)(void *context, const struct mqtt_held_message *message)) {
+    if (self->unfetched) return RT_ECORRUPT;
+    self->visit = visit;
+    holds_walk(self, hold_visit);
     return RT_OK;
 }
 
-struct mqtt_held *mqtt_held_open(void) {
+struct mqtt_held *mqtt_held_open(mqtt_held_keep_fn *keep, void *context) {
     struct mqtt_held *self = RT_NEW(struct mqtt_held);
+    self->keep = keep;
+    self->context = context;
     self->sessions = (struct mqtt_sessions){
         .host = &host, .shard = &self->shard, .slots_max = MQTT_SESSION_SLOTS_MAX};
     return self;
@@ -293,9 +314,9 @@ void mqtt_held_close(struct mqtt_held *self) {
     while (self->values) value_remove(self, self->values);
     HASH_ITER (hh, self->payloads, payload, next) {
         HASH_DEL(self->payloads, payload);
-        rt_buf_fini(&payload->bytes);
         rt_free(payload);
     }
     rt_buf_fini(&self->records);
+    rt_buf_fini(&self->fetched);
     rt_free(self);
 }

@@ -15,7 +15,11 @@
 
 struct mqtt_held;
 
-struct mqtt_held *mqtt_held_open(void);
+// Gets each held message once, during the fetch, since the reader keeps no bytes. `encoded` is
+// valid and borrowed. The result stands for the message in the visit.
+typedef void *mqtt_held_keep_fn(void *context, struct rt_bytes space, struct rt_bytes encoded);
+
+struct mqtt_held *mqtt_held_open(mqtt_held_keep_fn *keep, void *context);
 void mqtt_held_close(struct mqtt_held *self);
 
 rt_err mqtt_held_survey(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
@@ -23,18 +27,15 @@ rt_err mqtt_held_replay(struct mqtt_held *self, uint64_t number, struct rt_bytes
 rt_err mqtt_held_replay_end(struct mqtt_held *self);
 rt_err mqtt_held_fetch(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
 
-// Borrows from the reader.
 struct mqtt_held_message {
-    struct rt_bytes space;
-    struct rt_bytes encoded;  // valid
-    bool is_first;            // of its holder: an inbox, a broadcast or a retained value
+    void *kept;
+    bool is_first;  // of its holder: an inbox, a broadcast or a retained value
+    bool is_value;  // the holder is a retained value
     // The shard has certainly taken it after the past. Otherwise a checkpoint may have moved it.
     bool is_new;
-    void **memo;  // the caller's, NULL at first; the shard's holders of one message share it
 };
 // Visits each holder's messages in their order, except those that lie in the past.
 rt_err mqtt_held_visit(struct mqtt_held *self,
-                       void (*visit)(void *context, const struct mqtt_held_message *message),
-                       void *context);
+                       void (*visit)(void *context, const struct mqtt_held_message *message));
 
 #endif
