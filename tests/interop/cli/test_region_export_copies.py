@@ -10,7 +10,7 @@ import unittest
 from pathlib import Path
 
 from tests.interop.cli import test_region_export as base
-from tests.interop.cli.test_region_export import FRAGILE, SPACE, contents, lines_of, messages, run
+from tests.interop.cli.test_region_export import SPACE, contents, lines_of, messages, run
 from tests.interop.storage.test_memory_limit import is_sanitized
 from tests.interop.support.all_listeners import AllListeners
 from tests.interop.support.bookies import Cluster
@@ -22,6 +22,7 @@ from tests.interop.support.pulsar_wire import fields
 from tests.interop.support.servers import START_TIMEOUT_S, free_ports, program, wait_until
 
 LARGE = "several entries of a shard's log " * 2000
+FRAGILE = b"q~z^x|j#k@w"  # is like no other text, so the bookie's LZ4 leaves it as it is
 
 
 class CopiesCase(base.PairCase):
@@ -73,8 +74,7 @@ class CopiesCase(base.PairCase):
 
 
 class MqttCopies(CopiesCase):
-    # FRAGILE is there twice, since the end of an entry may split one.
-    TRIMMED = (*(f"trimmed {n}" for n in range(80)), LARGE, FRAGILE.decode() * 2, *("equal",) * 20, "with an old time")
+    TRIMMED = (*(f"trimmed {n}" for n in range(80)), LARGE, FRAGILE.decode(), *("equal",) * 20, "with an old time")
 
     @classmethod
     def write_history(cls):
@@ -191,7 +191,8 @@ class MqttHolders(CopiesCase):
         for space in cls.NAMESPACES[1:]:
             cls.east.ask("PUT", f"namespaces/{space}", {})
         cls.east.ask("PUT", f"persistent/{SPACE}/parted/partitions", 4)
-        cls.east.ask("PUT", f"/admin/v3/mqtt/{SPACE}/rules", [{"filter": "parted/#", "topic": "parted", "orderBy": [1]}])
+        rule = {"filter": "parted/#", "topic": "parted", "orderBy": [1]}
+        cls.east.ask("PUT", f"/admin/v3/mqtt/{SPACE}/rules", [rule])
         for name in "plant", "state", "parted":
             cls.sessions_create(name, "first")
         cls.wide_sessions_create()
