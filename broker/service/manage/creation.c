@@ -177,6 +177,36 @@ static void partitioned_create_run(struct manage_job *job) {
 const struct manage_operation manage_create_partitioned = {
     partitioned_create_run, sizeof(struct new_topics_job), name_is_free};
 
+// A TOPIC THAT ANOTHER CLUSTER HAS. Replication needs it partitioned in both clusters or in none.
+
+static void remote_shape_create(struct manage_job *job) {
+    struct broker_manage_request *request = job->request;
+    request->is_local = true;
+    request->partitions = job->partitions;
+    request->action = job->partitions ? BROKER_MANAGE_CREATE_PARTITIONED : BROKER_MANAGE_CREATE;
+    (job->partitions ? partitioned_create_run : plain_topic_create_run)(job);
+}
+
+static void on_log_read_for_shape(struct broker_steps *steps, rt_err err) {
+    if (!err) return refuse_existing(manage_job_of(steps));
+    if (err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    remote_partitions_find(manage_job_of(steps), remote_shape_create);
+}
+
+static void on_record_read_for_shape(struct broker_steps *steps, rt_err err) {
+    struct manage_job *job = manage_job_of(steps);
+    if (!err) return refuse_existing(job);
+    if (err != RT_ENOTFOUND) return broker_steps_refuse_err(steps, err, NULL);
+    if (manage_log_path(job, -1)) broker_steps_read(steps, on_log_read_for_shape);
+}
+
+static void as_elsewhere_create_run(struct manage_job *job) {
+    if (manage_partitions_path(job)) broker_steps_read(&job->steps, on_record_read_for_shape);
+}
+
+const struct manage_operation manage_create_as_elsewhere = {
+    as_elsewhere_create_run, sizeof(struct new_topics_job), name_is_free};
+
 // MISSING PARTITIONS
 
 static void on_record_read_for_missing(struct broker_steps *steps, rt_err err) {

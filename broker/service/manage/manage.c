@@ -20,6 +20,8 @@ static const struct action {
     [BROKER_MANAGE_CREATE] = {&manage_create, BROKER_MANAGE, false, "create"},
     [BROKER_MANAGE_CREATE_PARTITIONED] = {&manage_create_partitioned, BROKER_MANAGE, false,
                                           "create"},
+    [BROKER_MANAGE_CREATE_AS_ELSEWHERE] = {&manage_create_as_elsewhere, BROKER_MANAGE, false,
+                                           "create"},
     [BROKER_MANAGE_CREATE_MISSING] = {&manage_create_missing, BROKER_MANAGE, false, "create"},
     [BROKER_MANAGE_GROW] = {&manage_grow, BROKER_MANAGE, false, "add partitions to"},
     [BROKER_MANAGE_DELETE] = {&manage_delete, BROKER_MANAGE, false, "delete"},

@@ -37,7 +37,11 @@ enum broker_manage_action {
 
     BROKER_MANAGE_CREATE,              // `topic`, `value` (properties or NULL), `is_local`
     BROKER_MANAGE_CREATE_PARTITIONED,  // the same and `partitions`
-    BROKER_MANAGE_CREATE_MISSING,      // `topic`: creates those of its partitions that are missing
+    // `topic`: creates it in this cluster with the partitions that it has in another cluster of its
+    // namespace, and turns `action` into that creation. BROKER_MANAGE_NOT_FOUND: no cluster has it.
+    // An error with `peer_status`: a cluster does not tell.
+    BROKER_MANAGE_CREATE_AS_ELSEWHERE,
+    BROKER_MANAGE_CREATE_MISSING,  // `topic`: creates those of its partitions that are missing
     // `topic`, `partitions` (the new number), `is_local`. New partitions get the subscriptions of
     // the first one. The same number completes a growth that was interrupted.
     BROKER_MANAGE_GROW,

@@ -7,7 +7,7 @@
 
 extern const struct manage_operation manage_list, manage_describe;  // listing.c
 extern const struct manage_operation manage_create, manage_create_partitioned,
-    manage_create_missing;                                                  // creation.c
+    manage_create_as_elsewhere, manage_create_missing;                      // creation.c
 extern const struct manage_operation manage_grow;                           // growth.c
 extern const struct manage_operation manage_delete, manage_delete_records;  // deletion.c
 extern const struct manage_operation manage_get_properties,

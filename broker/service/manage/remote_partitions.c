@@ -26,11 +26,12 @@ struct remote {
 // State of one operation, in the memory of the job.
 struct remote_partitions {
     struct manage_job *job;
-    bool grows;
+    bool grows, is_found;
     const char *query;    // names the id of a new topic, or a shared record
     manage_fn *deleted;   // follows a deletion; NULL: it is none
     manage_fn *prepared;  // follows a preparation; NULL: it is none
-    const char *failed;   // a cluster that has not deleted or prepared its partitions
+    manage_fn *found;     // follows a search; NULL: it is none
+    const char *failed;   // a cluster that has not deleted, prepared or told its partitions
     const char *why;      // its preparation has failed
     struct remote *remotes;
     size_t count, read, running;
@@ -63,7 +64,17 @@ static void preparation_fail(struct remote *remote, const char *why) {
     remote->all->why = why;
 }
 
+static void search_end(struct remote_partitions *all) {
+    if (all->is_found) return all->found(all->job);
+    if (!all->failed)
+        return manage_refuse(all->job, BROKER_MANAGE_NOT_FOUND, "No cluster has the topic");
+    all->job->result->peer_status = 503;
+    manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
+                  "Cluster %s does not tell whether it has the topic", all->failed);
+}
+
 static void all_requests_end(struct remote_partitions *all) {
+    if (all->found) return search_end(all);
     if (all->prepared) return preparation_finish_or_refuse(all);
     if (!all->failed) return (all->deleted ? all->deleted : manage_finish)(all->job);
     manage_refuse(all->job, BROKER_MANAGE_UNAVAILABLE,
@@ -186,6 +197,30 @@ static void preparation_send(struct remote *remote) {
                             rt_arena_print(job->arena, "%u", job->partitions));
 }
 
+static void on_search_reply(struct replication_web_request *request) {
+    struct remote *remote = rt_container_of(request, struct remote, request);
+    struct remote_partitions *all = remote->all;
+    const struct broker_partitions theirs = broker_partitions_read(rt_buf_bytes(&request->answer));
+    remote->is_requesting = false;
+    rt_buf_fini(&request->answer);
+    if (request->status != 200 || theirs.is_broken) {
+        if (request->status != 404) all->failed = remote->name;
+    } else if (!theirs.is_deleted) {
+        all->is_found = true;
+        if (theirs.count > all->job->partitions) all->job->partitions = theirs.count;
+    }
+    request_end(all);
+}
+
+static void search_send(struct remote *remote) {
+    struct manage_job *job = remote->all->job;
+    remote->is_requesting = true;
+    remote->request = (struct replication_web_request){.done = on_search_reply};
+    replication_web_request(&remote->request, job->service->loop, &remote->cluster, "GET",
+                            rt_arena_print(job->arena, "%s/partitions", manage_admin_path(job)),
+                            "");
+}
+
 // A preparation gets more time, unless that would hold up the stop of the broker.
 static void timeout_fire(struct rt_timer *timer) {
     struct remote_partitions *all = rt_container_of(timer, struct remote_partitions, timeout);
@@ -212,6 +247,8 @@ static void requests_send(struct remote_partitions *all) {
             deletion_send(&remote->retry);
         else if (all->prepared)
             preparation_send(remote);
+        else if (all->found)
+            search_send(remote);
         else
             request_send(remote, !all->grows && json_object_size(job->scratch));
     }
@@ -223,7 +260,10 @@ static void requests_send(struct remote_partitions *all) {
 static void cluster_next(struct remote_partitions *all);
 
 static void cluster_skip(struct remote *remote, const char *why) {
-    failure_log(remote->all->job, remote->name, why);
+    if (remote->all->found)
+        remote->all->failed = remote->name;
+    else
+        failure_log(remote->all->job, remote->name, why);
     if (remote->all->prepared) preparation_fail(remote, why);
     remote->cluster.web_url = NULL;
     cluster_next(remote->all);
@@ -269,8 +309,9 @@ static json_t *record_member_list(const struct manage_job *job, rt_err err, cons
 static bool end_job_if_read_failed(struct broker_steps *steps, rt_err err) {
     struct manage_job *job = manage_job_of(steps);
     if (!err || err == RT_ENOTFOUND) return false;
-    failure_log(job, "*", "the list of clusters cannot be read");
-    if (state_of(job)->deleted || state_of(job)->prepared)
+    const struct remote_partitions *all = state_of(job);
+    if (!all->found) failure_log(job, "*", "the list of clusters cannot be read");
+    if (all->deleted || all->prepared || all->found)
         broker_steps_refuse_err(steps, err, NULL);
     else
         manage_finish(job);
@@ -306,7 +347,7 @@ static void on_tenant_read(struct broker_steps *steps, rt_err err) {
     }
     all->count = kept;
     json_decref(allowed);
-    if (all->grows || all->deleted) return cluster_next(all);
+    if (all->grows || all->deleted || all->found) return cluster_next(all);
     if (manage_partitions_path(job)) broker_steps_read(steps, on_local_topic_record_read);
 }
 
@@ -391,6 +432,12 @@ void remote_partitions_create(struct manage_job *job) {
 void remote_partitions_grow(struct manage_job *job) {
     if (job->request->is_local) return manage_finish(job);
     clusters_find(job, true);
+}
+
+void remote_partitions_find(struct manage_job *job, manage_fn *next) {
+    job->remote_partitions = rt_arena_zero(job->arena, 1, sizeof(struct remote_partitions));
+    *job->remote_partitions = (struct remote_partitions){.job = job, .found = next};
+    namespace_read(job);
 }
 
 void remote_partitions_prepare(struct manage_job *job, const char *made_ms, manage_fn *next) {

@@ -12,6 +12,10 @@
 // logged, because the topic's replicators ask that cluster again.
 void remote_partitions_create(struct manage_job *job);
 void remote_partitions_grow(struct manage_job *job);
+// Asks the other clusters of the namespace for a topic that is missing here. If one has it, sets
+// job->partitions and continues with `next`. Otherwise refuses the job: with
+// BROKER_MANAGE_NOT_FOUND only if all have answered.
+void remote_partitions_find(struct manage_job *job, manage_fn *next);
 // A step of a growth, for a topic whose record (created at `made_ms`) is in a shared configuration
 // store. Continues with `next` when the clusters that share the store have prepared
 // job->partitions. Refuses the job if one fails, unless the request is forced.

@@ -5,6 +5,7 @@
 
 #include "broker/listeners/amqp/core/tenants.h"
 #include "broker/service/handles/subscriber.h"
+#include "broker/service/manage/manage.h"
 #include "runtime/hash.h"
 #include "runtime/backoff.h"
 
@@ -29,6 +30,12 @@ struct transfer {
     struct broker_handle_call ack;
 };
 
+// The request cannot be cancelled, so it may outlive the feed.
+struct source_creation {
+    struct broker_manage_request request;
+    struct amqp_feed *feed;  // NULL: it has ended
+};
+
 struct amqp_feed {
     const struct amqp_store *store;
     struct amqp_tenant *tenant;
@@ -37,6 +44,7 @@ struct amqp_feed {
     char name[AMQP_FEED_NAME_SIZE];
     struct broker_subscriber_owner owner;
     struct broker_subscriber *subscriber;  // NULL: the next one follows the pause
+    struct source_creation *creation;      // precedes each subscriber
     struct transfer *transfers;
     struct rt_list doubtful;  // transfers whose acknowledgements have failed
     size_t count, bytes;      // of the other transfers
@@ -198,7 +206,7 @@ static void on_messages_arrived(struct broker_subscriber_owner *owner) {
     feed_wake(rt_container_of(owner, struct amqp_feed, owner));
 }
 
-static void subscriber_open(struct amqp_feed *self) {
+static void subscriber_open(struct amqp_feed *self, bool expects_topic) {
     const char *topic = (const char *)self->store->pulsar_topic.data;
     const struct broker_handle_user user = {
         .is_permitted = true, .is_broker = true, .client = "amqp"};
@@ -208,10 +216,46 @@ static void subscriber_open(struct amqp_feed *self) {
                                                       .type = BROKER_SUB_SHARED,
                                                       .start = BROKER_START_EARLIEST,
                                                       .name = "queue",
+                                                      .expects_topic = expects_topic,
                                                       .awaits_partitions = true,
                                                       .acks_within_batches = true};
     self->subscriber =
         broker_subscriber_open(self->store->server->service, &user, &options, &self->owner);
+}
+
+// Subscribing may create the topic only if no other region has it. While that is not known, a
+// producer or a replicator has to create it.
+static void on_source_created(struct broker_manage_request *request) {
+    struct source_creation *creation = rt_container_of(request, struct source_creation, request);
+    struct amqp_feed *self = creation->feed;
+    const enum broker_manage_error error = request->result.error;
+    if (self) self->creation = NULL;
+    if (self && !self->is_stopped && !broker_service_is_stopping(self->store->server->service))
+        subscriber_open(self,
+                        error && error != BROKER_MANAGE_EXISTS && error != BROKER_MANAGE_NOT_FOUND);
+    broker_manage_fini(request);
+    rt_free(creation);
+}
+
+// Gives a missing topic the partitions that it has in another region, and then subscribes.
+static void source_create(struct amqp_feed *self) {
+    struct broker_principal principal;
+    struct broker_name name;
+    struct rt_bytes whole = self->store->pulsar_topic;
+    if (broker_service_is_stopping(self->store->server->service)) return;
+    if (broker_name_parse(whole, &name) || !name.is_persistent) return subscriber_open(self, false);
+    whole.size -= name.local.size - broker_name_base_local(&name).size;
+    self->creation = RT_NEW(struct source_creation);
+    *self->creation =
+        (struct source_creation){.request = {.action = BROKER_MANAGE_CREATE_AS_ELSEWHERE,
+                                             .topic = whole,
+                                             .is_permitted = true,
+                                             .done = on_source_created},
+                                 .feed = self};
+    broker_principal_init(&principal, self->store->server->service, NULL);
+    broker_principal_assume_broker(&principal);
+    broker_manage_start(&self->creation->request, &principal);
+    broker_principal_fini(&principal);
 }
 
 // THE LIFE OF A FEED
@@ -222,6 +266,7 @@ static void feed_free(struct amqp_feed *self) {
         broker_subscriber_close(self->subscriber, self->closed);
     else
         rt_defer(loop, self->closed);
+    if (self->creation) self->creation->feed = NULL;
     while (self->transfers) transfer_free(self, self->transfers);
     rt_flush_forget(loop, &self->advance);
     rt_timer_cancel(&self->pause);
@@ -242,7 +287,7 @@ static void feed_advance(struct rt_flush *flush) {
     bool is_paused = rt_timer_is_armed(&self->pause);
     if (self->closed && !(self->count && is_paused)) return feed_free(self);
     if (self->is_stopped || is_paused) return;
-    if (!self->subscriber) subscriber_open(self);
+    if (!self->subscriber && !self->creation) source_create(self);
     while (self->is_subscribed && has_capacity(self) && !rt_timer_is_armed(&self->pause)) {
         const struct broker_message *message = broker_subscriber_pop(self->subscriber);
         if (!message) break;

@@ -44,23 +44,46 @@ static void on_topic_created(struct broker_manage_request *request) {
     rt_free(creation);
 }
 
-// Creates the topic with one partition, which keeps the order of all messages and lets the topic
-// grow.
-static void topic_create(struct mqtt_partitions *self) {
+static void creation_start(struct mqtt_partitions *self, struct broker_manage_request request) {
     struct broker_principal principal;
+    request.topic = self->name.full;
+    request.is_permitted = true;
     self->creation = RT_NEW(struct mqtt_creation);
-    *self->creation = (struct mqtt_creation){.request = {.action = BROKER_MANAGE_CREATE_PARTITIONED,
-                                                         .topic = self->name.full,
-                                                         .partitions = 1,
-                                                         .is_permitted = true,
-                                                         .done = on_topic_created},
-                                             .owner = self};
-    if (broker_name_may_get_queue(self->service, &self->name))
-        self->creation->request.action = BROKER_MANAGE_CREATE;
+    *self->creation = (struct mqtt_creation){.request = request, .owner = self};
     broker_principal_init(&principal, self->service, NULL);
     broker_principal_assume_broker(&principal);
     broker_manage_start(&self->creation->request, &principal);
     broker_principal_fini(&principal);
+}
+
+// A topic that no other cluster has gets one partition, which keeps the order of all messages and
+// lets the topic grow.
+static void on_clusters_asked(struct broker_manage_request *request) {
+    struct mqtt_creation *creation = rt_container_of(request, struct mqtt_creation, request);
+    struct mqtt_partitions *self = creation->owner;
+    const bool is_unknown = request->result.peer_status != 0;
+    if (!self || broker_service_is_stopping(self->service) ||
+        !(is_unknown || request->result.error == BROKER_MANAGE_NOT_FOUND) ||
+        request->action != BROKER_MANAGE_CREATE_AS_ELSEWHERE)
+        return on_topic_created(request);
+    if (is_unknown && self->can_wait) {
+        self->creates = false;  // the first publish creates it
+        return on_topic_created(request);
+    }
+    broker_manage_fini(request);
+    rt_free(creation);
+    const bool is_plain = broker_name_may_get_queue(self->service, &self->name);
+    creation_start(self,
+                   (struct broker_manage_request){
+                       .action = is_plain ? BROKER_MANAGE_CREATE : BROKER_MANAGE_CREATE_PARTITIONED,
+                       .partitions = 1,
+                       .is_local = is_unknown,
+                       .done = on_topic_created});
+}
+
+static void topic_create(struct mqtt_partitions *self) {
+    creation_start(self, (struct broker_manage_request){.action = BROKER_MANAGE_CREATE_AS_ELSEWHERE,
+                                                        .done = on_clusters_asked});
 }
 
 // READING

@@ -14,6 +14,8 @@ struct mqtt_partitions {  // zeroed at first
     enum mqtt_partitions_state state;
     uint32_t count;    // of a topic that was found; 0: it is not partitioned
     bool creates;      // set by the owner: a missing topic is created; cleared when it is found
+    // Set by the owner: the topic stays missing if another cluster does not tell its partitions.
+    bool can_wait;
     bool was_missing;  // at any time
     bool lacks_room;   // It is missing because the namespace or tenant is at its limit of topics.
     struct rt_why failure;  // of the last attempt; "": none

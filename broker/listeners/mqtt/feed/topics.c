@@ -122,8 +122,10 @@ static void topic_configure(struct mqtt_feed_topic *topic, const struct mqtt_dat
     topic->is_written = listed && listed->is_written;
     // Reads the default topic from its beginning. Its history only brings retained messages, since
     // no session subscribes before it is read.
-    topic->was_resolved |= listed == mqtt_rules_topics(topic->feed->watch.rules, &count);
+    const bool is_default = listed == mqtt_rules_topics(topic->feed->watch.rules, &count);
+    topic->was_resolved |= is_default;
     topic->partitions.creates = topic->is_read && listed->may_create && !topic->number;
+    topic->partitions.can_wait = !is_default;
     if (topic->is_read && !was_read) mqtt_partitions_refresh(&topic->partitions);
     for (struct mqtt_tap *tap = topic->taps; tap; tap = tap->hh.next) {
         if (!tap->report.version) mqtt_tap_schedule_report(tap);
