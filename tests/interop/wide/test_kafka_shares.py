@@ -89,8 +89,8 @@ class Shares(unittest.TestCase):
 class Handover(unittest.TestCase):
     """The first member was told to take both partitions when a second one joins."""
 
-    def handed_over(self, server, name, has_taken):
-        """How many partitions the second member gets before the first has answered that it gives one up."""
+    def join_two(self, server, name):
+        """Returns a function that sends a member's heartbeat, and returns how many partitions it is told."""
         wire = self.enterContext(contextlib.closing(KafkaWire(int(server.bootstrap.rpartition(":")[2]))))
         topic, = wire.ask("CreateTopics", 7, Topics=[{"Name": name, "NumPartitions": 2, "ReplicationFactor": 1}],
                           timeoutMs=60000)["Topics"]
@@ -109,11 +109,20 @@ class Handover(unittest.TestCase):
 
         wait_until("the first member is told both", lambda: beat("first") == 2, PATIENCE_S)
         wait_until("the second has joined", lambda: beat("second") == 0, PATIENCE_S)
-        wait_until("the first is told one", lambda: beat("first", [0, 1] if has_taken else []) == 1, PATIENCE_S)
-        return beat("second")
+        return beat
 
-    def test_only_partitions_that_a_member_reports_wait_for_it_as_in_apache_kafka(self):
+    def assert_second_waits(self, beat):
+        wait_until("the first is told one", lambda: beat("first", [0, 1]) == 1, PATIENCE_S)
+        self.assertEqual(beat("second"), 0)
+
+    def test_a_partition_that_a_member_reports_waits_for_it_as_in_apache_kafka(self):
         for kind in ApacheKafka, KafkaStandalone:
             with self.subTest(kind.__name__), kind() as server:
-                self.assertEqual(self.handed_over(server, "reported", has_taken=True), 0)
-                self.assertEqual(self.handed_over(server, "unreported", has_taken=False), 1)
+                self.assert_second_waits(self.join_two(server, "reported"))
+
+    def test_a_partition_that_a_member_is_still_taking_waits_for_it_too(self):
+        """Apache Kafka hands it to the second member at once."""
+        with KafkaStandalone() as server:
+            beat = self.join_two(server, "unreported")
+            self.assertEqual([beat("first"), beat("second")], [2, 0])
+            self.assert_second_waits(beat)
