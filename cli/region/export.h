@@ -64,7 +64,7 @@ struct export_reading {
     int64_t ledger, entry;  // the one that is processed
 };
 // Reads from the entry `first` on. Returns the entry that `process` has refused, or -1.
-int64_t export_ledger_read(struct export_reading *reading, int64_t ledger, int64_t first);
+int64_t export_ledger_read(struct export_reading *self, int64_t ledger, int64_t first);
 void export_entry_gap_report(const struct export_reading *reading, const char *reason);
 
 // A partition or a non-partitioned topic.
@@ -88,8 +88,8 @@ void export_sessions_read(struct export *export, const struct export_log *log);
 const char *export_copies_topic(const struct export_copies *copies);
 struct export_copies *export_copies_next(const struct export_copies *copies);
 // Drops a copy of the message, since the topic still has it. `message->topic` outlasts the copies.
-void export_copy_match(struct export_copies *copies, const struct client_message *message);
-void export_copies_write(struct export *export, struct export_copies *copies);
+void export_copy_match(struct export_copies *self, const struct client_message *message);
+void export_copies_write(struct export *export, struct export_copies *self);
 void export_copies_free(struct export *export);
 
 #endif

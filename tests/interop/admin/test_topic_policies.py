@@ -218,13 +218,14 @@ class LoginsTurnedOn(unittest.TestCase):
                 reply = self.send(server, method, topic + rest, body).getresponse()
                 self.assertRegex(reply.read().decode(), "is damaged.*`geminga admin topicPolicies delete TOPIC`")
                 self.assertEqual(reply.status // 100, 5)
-        subprocess.run([program(), "admin", "--admin-url", f"http://127.0.0.1:{server.http_port}", "--token", self.TOKEN,
-                        "topicPolicies", "delete", "kept"], timeout=PATIENCE_MS / 1000, check=True)
+        subprocess.run([program(), "admin", "--admin-url", f"http://127.0.0.1:{server.http_port}", "--token",
+                        self.TOKEN, "topicPolicies", "delete", "kept"], timeout=PATIENCE_MS / 1000, check=True)
         self.assertIsNone(self.ask(server, "GET", f"{topic}/maxConsumers"))
         self.ask(server, "POST", f"{topic}/retention", self.FOR_EVER)
         client = self.client(server)
         self.addCleanup(client.close)
-        self.assertEqual(client.create_reader("kept", pulsar.MessageId.earliest).read_next(PATIENCE_MS).data(), b"retained")
+        reader = client.create_reader("kept", pulsar.MessageId.earliest)
+        self.assertEqual(reader.read_next(PATIENCE_MS).data(), b"retained")
 
     def test_a_global_policy_below_a_record_can_be_removed(self):
         server, topic = self.standalone(), "persistent/public/default/both"

@@ -22,10 +22,10 @@ typedef void *mqtt_held_keep_fn(void *context, struct rt_bytes space, struct rt_
 struct mqtt_held *mqtt_held_open(mqtt_held_keep_fn *keep, void *context);
 void mqtt_held_close(struct mqtt_held *self);
 
-rt_err mqtt_held_survey(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
-rt_err mqtt_held_replay(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
+rt_err mqtt_held_survey(struct mqtt_held *self, uint64_t number, struct rt_bytes bytes);
+rt_err mqtt_held_replay(struct mqtt_held *self, uint64_t number, struct rt_bytes bytes);
 rt_err mqtt_held_replay_end(struct mqtt_held *self);
-rt_err mqtt_held_fetch(struct mqtt_held *self, uint64_t number, struct rt_bytes entry);
+rt_err mqtt_held_fetch(struct mqtt_held *self, uint64_t number, struct rt_bytes bytes);
 
 struct mqtt_held_message {
     void *kept;
