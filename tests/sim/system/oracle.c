@@ -118,7 +118,8 @@ static bool is_owed(const struct message *message, struct audience_place place, 
     if (audience_rows[place.audience].fetches && !record_is_retained(message, place) &&
         may_be_trimmed(message, place.region))
         return false;
-    // DeleteRecords spares only durable subscriptions, and a broadcast has none.
+    // Kafka's compaction and DeleteRecords spare only durable subscriptions. A broadcast has none.
+    if (place.audience == LISTENING && record_may_be_compacted(message)) return false;
     bool is_fetcher =
         audience_rows[place.audience].fetches && !audience_rows[place.audience].is_kafka;
     if ((is_fetcher || place.audience == LISTENING) && message->in[place.region].may_be_purged)
@@ -293,7 +294,8 @@ static void delivery_check_time(const struct message *message, struct audience_p
 static void delivery_check_order(const struct message *message, struct audience_place place,
                                  int32_t partition) {
     const struct audience_row *row = &audience_rows[place.audience];
-    bool is_compacted = row->is_compacted || (row->is_kafka && uses(KAFKA_COMPACTS));
+    bool follows_kafka = row->is_kafka || place.audience == LISTENING;
+    bool is_compacted = row->is_compacted || (follows_kafka && uses(KAFKA_COMPACTS));
     if (row->is_shared) return;
     // If only the last chunks of a message were stored twice, a compaction keeps both copies.
     if (is_compacted && uses(CHUNKS) && !uses(DEDUPLICATION)) return;

@@ -294,6 +294,24 @@ Test(sim_system, a_broadcast_lacks_nothing_after_an_unload_before_its_first_mess
     }
 }
 
+// The compaction ends while the feed waits to reconnect.
+Test(sim_system, a_broadcast_that_kafkas_compaction_overtakes_has_the_last_message_of_each_key) {
+    for (unsigned seed = 1; seed <= 8; seed++) {
+        const struct plan plan = {
+            .seed = seed,
+            .features =
+                WITH(NNG) | WITH(NNG_SUB) | WITH(KAFKA) | WITH(COMPACTION) | WITH(KAFKA_COMPACTS),
+            .step_count = 5,
+            .steps = {{act_find("listen by nng"), .number = 1, .pause_ms = 300},
+                      {act_find("publish"), .number = 1, .pause_ms = 300},
+                      {act_find("unload"), .number = 2},
+                      {act_find("publish by nng"), .number = 136, .pause_ms = 5 * seed + 20},
+                      {act_find("compact"), .pause_ms = 300}}};
+        struct verdict verdict = plan_judge(&plan, 0, true);
+        cr_expect_str_empty(verdict.rule, "seed %u: %s", seed, verdict.text);
+    }
+}
+
 // The step's number decides whether sweeps pass before the topic returns.
 Test(sim_system, a_broadcast_goes_on_when_its_deleted_topic_returns) {
     static const char *const deletions[] = {"delete the topic and bring it back",

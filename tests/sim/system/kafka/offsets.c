@@ -28,7 +28,7 @@ static unsigned commit_count;
 
 // WHAT IS OWED
 
-static bool may_be_compacted(const struct message *message) {
+bool record_may_be_compacted(const struct message *message) {
     if (!uses(KAFKA_COMPACTS) || !message->is_replaced) return false;
     for (const struct message *m = message + 1; m < messages + message_count; m++) {
         bool counts = !m->txn || m->txn->state == TXN_ASKED || m->txn->state == TXN_COMMITTED;
@@ -39,7 +39,7 @@ static bool may_be_compacted(const struct message *message) {
 
 bool record_may_be_removed(const struct message *message, struct audience_place place) {
     const struct presence *here = &message->in[place.region];
-    return may_be_compacted(message) || here->may_be_purged_elsewhere ||
+    return record_may_be_compacted(message) || here->may_be_purged_elsewhere ||
            (place.audience == KAFKA_READER && here->may_be_purged);
 }
 
@@ -140,7 +140,7 @@ void offsets_check_watermark(const struct channel *channel, int64_t watermark, i
 static bool may_be_gap(const struct message *message, unsigned region) {
     if (queue_may_have_expired(message)) return true;
     if (uses(KAFKA_COMPACTS) && !oracle_is_stored_once(message, region)) return true;
-    if (may_be_compacted(message)) {
+    if (record_may_be_compacted(message)) {
         run.verdict->kafka_reached[KAFKA_COMPACTED] += !message->txn;
         return true;
     }

@@ -4,6 +4,8 @@
 
 #include "tests/sim/system/kafka/process.h"
 
+// Whether the topic has Kafka's compaction, and a later message with the key may be committed.
+bool record_may_be_compacted(const struct message *message);
 // By Kafka's compaction or by DeleteRecords.
 bool record_may_be_removed(const struct message *message, struct audience_place place);
 // For a consumer of Kafka, also if the namespace has no retention.

@@ -83,6 +83,7 @@ Test(sim_system, all_protocols_keep_their_rules_in_one_system, .timeout = 100000
         11000421,  // Kafka deletes records while a shard of MQTT is unloaded
         11000969,  // another broker loads topics while their namespace is deleted
         11001459,  // the same, and it creates a record below the deleted topic
+        1069560322126,  // Kafka's compaction overtakes a broadcast
     };
     struct test_seeds seeds = test_seeds_begin(SEEDS, known, COUNT_OF(known));
     struct totals totals = {.failures = 0};
