@@ -551,6 +551,13 @@ static bool read_from_tail(struct managed_read *read) {
 
 // SHARED READS. A read of entries that another read is about to fetch waits for that one.
 
+// A read ends with its ledger. Waiting for a read of an earlier ledger would gain nothing, and that
+// ledger's storage may be down.
+static bool is_in_same_ledger(const struct managed_read *read, uint64_t earlier) {
+    int64_t entry = broker_position_of(&read->ledger->ledger_list, read->first).entry;
+    return read->first - earlier <= (uint64_t)entry;
+}
+
 static bool read_try_join_running_read(struct managed_read *read) {
     rt_list_each (node, &read->ledger->fetches) {
         struct managed_read *other = rt_container_of(node, struct managed_read, fetch);
@@ -558,6 +565,7 @@ static bool read_try_join_running_read(struct managed_read *read) {
             other->read.count_max > SHARED_COUNT ? other->read.count_max : SHARED_COUNT;
         if (!reads_ahead(other) || !reads_ahead(read)) count = 1;
         if (read->first < other->first || read->first - other->first >= count) continue;
+        if (!is_in_same_ledger(read, other->first)) continue;
         rt_list_push_back(&other->followers, &read->link);
         return true;
     }

@@ -203,6 +203,39 @@ Test(managed_offload, a_read_goes_on_in_tiered_storage_if_the_bookies_delete_the
     end();
 }
 
+static void shared_read(struct rt_task *task) {
+    struct racing *racing = rt_container_of(task, struct racing, task);
+    racing->read.count_max = 1;
+    racing->read.is_shared = true;
+    managed_ledger_read(user.ledger, &racing->read, on_raced);
+}
+
+static void tiered_leave(struct rt_task *) {
+    managed_ledger_leave_tiered(user.ledger);
+}
+
+Test(managed_offload, a_shared_read_that_hangs_holds_up_no_reader_of_a_later_ledger) {
+    struct racing reads[] = {{.read.first = 3}, {.read.first = 10}, {.read.first = 11}};
+    struct rt_task leaving;
+    begin(1);
+    first_ledger_release();
+    user_close(&user);
+    cr_assert_eq(user_open(&user), RT_OK);
+    bucket.hangs = true;
+    for (unsigned i = 0; i < 3; i++) hand_in_turn(&user.hand, shared_read, &reads[i].task);
+    user_pass_ms(&user, 1000);
+    cr_expect_not(reads[0].is_over || reads[1].is_over);
+    cr_expect(reads[2].is_over);
+    bucket.hangs = false;
+    hand_in_turn(&user.hand, tiered_leave, &leaving);
+    user_pass_ms(&user, 1000);
+    cr_expect_eq(reads[2].err, RT_OK);
+    for (unsigned i = 0; i < 3; i++) managed_read_fini(&reads[i].read);
+    user_close(&user);
+    cr_assert_eq(user_open(&user), RT_OK);
+    end();
+}
+
 Test(managed_offload, reads_use_the_bookies_while_tiered_storage_fails) {
     uint64_t gone;
     begin(1);
