@@ -3,16 +3,18 @@
 #include <string.h>
 
 #include "bookie/client/archive.h"
+#include "broker/names/topic.h"
+#include "broker/records/properties.h"
 #include "broker/records/recovery.h"
 #include "broker/storage/backup/jump.h"
 #include "broker/storage/backup/restore.h"
+#include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/walk.h"
 #include "broker/storage/offload/custody.h"
 #include "meta/client/records_mount.h"
 #include "proto/zookeeper/zookeeper_limit.h"
 
 #define OFFLOAD_FOLDERS "/admin/offload-folders"
-#define TOPICS_ROOT "/managed-ledgers"
 
 // Nodes that are not restored, because they describe the former cluster, not its data.
 static const char *const left_out[] = {"/zookeeper",
@@ -24,6 +26,13 @@ static const char *const left_out[] = {"/zookeeper",
 
 struct kept_page {
     struct rt_bytes path, data;
+};
+
+// What the snapshot says about one ledger of the manifest.
+struct ledger_use {
+    struct managed_origin origin;  // the record of a topic that lists it
+    unsigned topics;               // how many list it, without shadow topics
+    bool is_settled;               // it has its node
 };
 
 struct tree {
@@ -39,7 +48,8 @@ struct tree {
     struct broker_recovery earlier;  // of the cluster that was backed up
     struct rt_buf pages;  // struct kept_page, in the order of their paths
     struct rt_arena page_arena;
-    bool *is_settled;  // for each ledger of the manifest: it has its node
+    struct ledger_use *uses;               // for each ledger of the manifest
+    char store_id[MANAGED_STORE_ID_SIZE];  // empty: the snapshot has no root of topics
 };
 
 static rt_err node_add(struct tree *self, struct rt_bytes path, struct rt_bytes data,
@@ -69,7 +79,26 @@ static bool is_below(struct rt_bytes path, const char *root) {
     return meta_path_is_within(path, rt_bytes_of(root));
 }
 
+static struct ledger_use *use_of(const struct tree *self, const struct backup_ledger *ledger) {
+    return &self->uses[ledger - self->manifest->ledgers];
+}
+
 // TOPICS
+
+// `info` has all rows of the topic, also those of its pages.
+static void ledger_uses_record(struct tree *self, const struct backup_record *node,
+                               const struct proto_ml_info *info) {
+    if (!info->ledger_count || broker_record_has_property(info, BROKER_SHADOW_SOURCE)) return;
+    const struct managed_origin origin = {rt_arena_text(&self->restore->arena, node->path),
+                                          node->stat.version};
+    for (size_t i = 0; i < info->ledger_count; i++) {
+        const struct backup_ledger *ledger =
+            backup_manifest_find(self->manifest, info->ledgers[i].ledger);
+        if (!ledger) continue;
+        use_of(self, ledger)->origin = origin;
+        use_of(self, ledger)->topics++;
+    }
+}
 
 static void offloads_drop(struct tree *self, struct proto_ml_info *info) {
     struct proto_ml_ledger *ledgers =
@@ -202,8 +231,7 @@ static rt_err size_check(struct tree *self, struct rt_bytes path, size_t size) {
 static rt_err pages_rebuild(struct tree *self, const struct backup_record *node,
                             struct broker_log_record *record) {
     struct broker_built_record built;
-    rt_err err = pages_flatten(self, node->path, record);
-    if (err) return err;
+    rt_err err = RT_OK;
     broker_record_build(&record->info, BROKER_PAGE_LEDGERS, size_max_at(self, node->path),
                         broker_page_id(node->stat.version, 1), &self->arena, &built);
     for (const struct broker_built_page *page = built.pages;
@@ -232,7 +260,10 @@ static rt_err topic_record_rewrite(struct tree *self, const struct backup_record
     }
     offloads_drop(self, info);
     backup_jump_topic(node->path, info, self->seconds, &self->arena);
-    rt_err err = record.directory.count ? pages_rebuild(self, node, &record) : RT_OK;
+    rt_err err = record.directory.count ? pages_flatten(self, node->path, &record) : RT_OK;
+    if (err) return err;
+    ledger_uses_record(self, node, info);
+    if (record.directory.count) err = pages_rebuild(self, node, &record);
     broker_record_encode(&record, &(struct broker_record_codec){0}, &self->data);
     if (self->data.size > size_max_at(self, node->path))
         broker_record_encode(&record, &(struct broker_record_codec){.compression = PROTO_ML_ZSTD},
@@ -263,8 +294,10 @@ static rt_err node_restore(struct tree *self, const struct backup_record *record
     }
     if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(OFFLOAD_CUSTODY_PATH)))
         self->custody = rt_arena_copy(&self->restore->arena, record->data);
-    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(TOPICS_ROOT)))
+    if (rt_bytes_equal(record->path, RT_BYTES_LITERAL(BROKER_TOPICS_ROOT))) {
         self->acl = backup_acl_copy(&record->acl, &self->restore->arena);
+        managed_store_id_print(self->store_id, seen->ctime_ms, seen->czxid, false);
+    }
     const struct proto_zk_stored_stat stat = {
         .czxid = seen->czxid,
         .mzxid = seen->mzxid,
@@ -295,7 +328,7 @@ static rt_err ledger_node_add(struct tree *self, const struct backup_ledger *led
     rt_buf_clear(&self->data);
     proto_ledger_metadata_encode(&metadata, &self->data);
     proto_ledger_path(ledger->id, path);
-    self->is_settled[ledger - self->manifest->ledgers] = true;
+    use_of(self, ledger)->is_settled = true;
     restored->ledgers++;
     restored->bytes += (uint64_t)ledger->length;
     return new_node_add(self, self->manifest->ledgers_root, path, rt_buf_bytes(&self->data), 0);
@@ -305,7 +338,7 @@ static rt_err ledger_restore(struct tree *self, const struct backup_record *reco
     struct proto_ledger_metadata metadata;
     if (record->kind != BACKUP_RECORD_LEDGER) return RT_OK;
     const struct backup_ledger *ledger = backup_manifest_find(self->manifest, record->ledger);
-    if (!ledger || self->is_settled[ledger - self->manifest->ledgers]) return RT_OK;
+    if (!ledger || use_of(self, ledger)->is_settled) return RT_OK;
     rt_err err = proto_ledger_metadata_decode(record->data, &self->arena, &metadata, self->why);
     if (err) return rt_why_prefix(self->why, err, "ledger %" PRId64, ledger->id);
     return ledger_node_add(self, ledger, metadata);
@@ -330,15 +363,33 @@ static rt_err records_visit(struct tree *self,
 
 // NEW NODES
 
+// Makes the metadata that a topic gives a ledger. Without the origin, the collector of orphans
+// could never delete the ledger. One that several topics list gets none, since no single record can
+// prove it unused.
+static struct proto_ledger_metadata ledger_metadata_make(struct tree *self,
+                                                         const struct ledger_use *use) {
+    struct proto_ledger_metadata metadata = {.has_ctime = true,
+                                             .ctime_ms = (int64_t)self->manifest->cut_ms};
+    if (use->topics != 1 || !self->store_id[0]) return metadata;
+    const struct proto_ledger_custom custom[] = {
+        {RT_BYTES_LITERAL("application"), RT_BYTES_LITERAL("pulsar")},
+        {RT_BYTES_LITERAL("component"), RT_BYTES_LITERAL("managed-ledger")},
+        {RT_BYTES_LITERAL("pulsar/managed-ledger"),
+         broker_record_name(rt_bytes_of(use->origin.path))},
+        managed_origin_encode(rt_bytes_of(self->store_id), use->origin, &self->arena)};
+    metadata.custom = memcpy(rt_arena_alloc(&self->arena, sizeof(custom)), custom, sizeof(custom));
+    metadata.custom_count = sizeof(custom) / sizeof(custom[0]);
+    return metadata;
+}
+
 // Creates metadata for the ledgers that were only in tiered storage, since the snapshot has none
 // for them.
 static rt_err offloaded_ledgers_add(struct tree *self) {
-    const struct proto_ledger_metadata metadata = {.has_ctime = true,
-                                                   .ctime_ms = (int64_t)self->manifest->cut_ms};
     rt_err err = RT_OK;
     for (size_t i = 0; !err && i < self->manifest->ledger_count; i++) {
-        if (!self->is_settled[i])
-            err = ledger_node_add(self, &self->manifest->ledgers[i], metadata);
+        if (!self->uses[i].is_settled)
+            err = ledger_node_add(self, &self->manifest->ledgers[i],
+                                  ledger_metadata_make(self, &self->uses[i]));
         rt_arena_clear(&self->arena);
         rt_buf_clear(&self->data);
     }
@@ -395,8 +446,8 @@ rt_err backup_restore_tree(struct backup_restore *restore, struct backup_tree_si
                         .sink = sink,
                         .why = why,
                         .seconds = backup_jump_seconds(restored->cut_ms, restored->restored_ms)};
-    self.is_settled =
-        rt_arena_zero(&restore->arena, restore->manifest.ledger_count + 1, sizeof(bool));
+    self.uses =
+        rt_arena_zero(&restore->arena, restore->manifest.ledger_count + 1, sizeof(*self.uses));
     restored->ledgers = restored->bytes = 0;
     rt_buf_clear(&restore->losses);
     rt_err err = records_visit(&self, node_restore);

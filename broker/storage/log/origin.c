@@ -11,6 +11,14 @@ const char *managed_ledger_path(const struct managed_ledger *ledger) {
     return ledger->path;
 }
 
+struct proto_ledger_custom managed_origin_encode(struct rt_bytes store,
+                                                 struct managed_origin origin,
+                                                 struct rt_arena *arena) {
+    const char *value = rt_arena_print(arena, "%.*s %d %s", (int)store.size,
+                                       (const char *)store.data, origin.version, origin.path);
+    return (struct proto_ledger_custom){rt_bytes_of(MANAGED_ORIGIN_KEY), rt_bytes_of(value)};
+}
+
 void managed_origin_create(struct ledger_client *client, struct ledger_open *open,
                            struct ledger_recipe recipe, const struct proto_ledger_custom *custom,
                            size_t custom_count, struct managed_origin origin,
@@ -19,12 +27,7 @@ void managed_origin_create(struct ledger_client *client, struct ledger_open *ope
     struct rt_bytes store = recipe.custom_count ? recipe.custom->value : (struct rt_bytes){0};
     struct proto_ledger_custom *all = rt_arena_zero(&arena, custom_count + 1, sizeof(*all));
     memcpy(all, custom, custom_count * sizeof(*all));
-    if (store.size) {
-        const char *value = rt_arena_print(&arena, "%.*s %d %s", (int)store.size,
-                                           (const char *)store.data, origin.version, origin.path);
-        all[custom_count++] =
-            (struct proto_ledger_custom){rt_bytes_of(MANAGED_ORIGIN_KEY), rt_bytes_of(value)};
-    }
+    if (store.size) all[custom_count++] = managed_origin_encode(store, origin, &arena);
     recipe.custom = all;
     recipe.custom_count = custom_count;
     ledger_create(client, open, &recipe, done);

@@ -35,6 +35,10 @@ void managed_store_id_print(char id[MANAGED_STORE_ID_SIZE], int64_t made_ms, int
 
 const char *managed_ledger_path(const struct managed_ledger *ledger);  // of its record
 
+// Returns the custom metadata that record the origin. The value is in the arena.
+struct proto_ledger_custom managed_origin_encode(struct rt_bytes store,
+                                                 struct managed_origin origin,
+                                                 struct rt_arena *arena);
 // Calls ledger_create with this custom metadata and the origin. If the recipe has no store, no
 // origin is recorded.
 void managed_origin_create(struct ledger_client *client, struct ledger_open *open,

@@ -3,8 +3,10 @@
 #include <stdlib.h>
 
 #include "bookie/client/archive.h"
+#include "broker/names/topic.h"
 #include "broker/records/recovery.h"
 #include "broker/storage/backup/restore.h"
+#include "broker/storage/log/origin.h"
 #include "broker/storage/log/pages/pages.h"
 #include "runtime/mem.h"
 
@@ -225,6 +227,64 @@ Test(restore_tree, the_ledgers_of_pages_come_from_the_backup_and_no_former_page_
     cr_assert_eq(broker_page_summarize(info.ledgers, 1, &f.restore.arena).before_gap, 5);
     for (size_t i = 0; i < f.count; i++)
         cr_assert_not(rt_bytes_starts_with(f.nodes[i].path, RT_BYTES_LITERAL(BROKER_PAGES_ROOT)));
+}
+
+// ORIGINS
+
+static const struct proto_ml_ledger offloaded_row = {
+    .ledger = 5, .has_offload = true, .offload = {.complete = true, .has_complete = true}};
+
+static void origin_snapshot_begin(void) {
+    snapshot_begin(0, "/pulsar");
+    node_give(BROKER_TOPICS_ROOT, NULL);
+}
+
+static void offloaded_topic_give(const char *path, bool is_shadow) {
+    static const struct proto_ml_property source = {RT_BYTES_LITERAL(BROKER_SHADOW_SOURCE),
+                                                    RT_BYTES_LITERAL("persistent://t/n/orders")};
+    node_give(path, &(struct proto_ml_info){.ledgers = &offloaded_row,
+                                            .ledger_count = 1,
+                                            .properties = &source,
+                                            .property_count = is_shadow});
+}
+
+// Restores the snapshot. Returns the record that the collector of orphans reads for ledger 5, or
+// "".
+static const char *restored_origin(void) {
+    struct proto_ledger_metadata metadata;
+    struct managed_origin origin;
+    char store[MANAGED_STORE_ID_SIZE];
+    snapshot_end();
+    cr_assert_eq(restore(), RT_OK);
+    const struct node *root = node_at("/pulsar" BROKER_TOPICS_ROOT);
+    managed_store_id_print(store, root->stat.ctime_ms, root->stat.czxid, false);
+    cr_assert(!proto_ledger_metadata_decode(node_at("/pulsar/ledgers/00/0000/L0005")->data,
+                                            &f.restore.arena, &metadata, NULL));
+    if (!managed_origin_read(&metadata, rt_bytes_of(store), &f.restore.arena, &origin)) return "";
+    cr_assert_eq(origin.version, 3);
+    cr_assert(rt_bytes_equal(managed_custom_value(&metadata, "component"),
+                             RT_BYTES_LITERAL("managed-ledger")));
+    return origin.path;
+}
+
+Test(restore_tree, an_offloaded_ledger_gets_its_topic_as_origin_and_not_a_shadow) {
+    origin_snapshot_begin();
+    offloaded_topic_give(TOPIC, false);
+    offloaded_topic_give(TOPIC "-shadow", true);
+    cr_assert_str_eq(restored_origin(), TOPIC);
+}
+
+Test(restore_tree, a_ledger_of_a_page_gets_its_topic_as_origin) {
+    origin_snapshot_begin();
+    paged_topic_give(offloaded_row);
+    cr_assert_str_eq(restored_origin(), "/managed-ledgers/" PAGED);
+}
+
+Test(restore_tree, a_ledger_that_two_topics_list_gets_no_origin) {
+    origin_snapshot_begin();
+    offloaded_topic_give(TOPIC, false);
+    paged_topic_give(offloaded_row);
+    cr_assert_str_empty(restored_origin());
 }
 
 // LONG TOPICS
