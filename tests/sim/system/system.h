@@ -237,6 +237,7 @@ bool disk_had_fault(const struct rt_sim_node *node);  // of any kind, in this ru
 
 void tool_found(unsigned region);
 bool tool_drain(unsigned region, const char *bookie);  // whether it is drained
+void tool_delete_record(unsigned region, const char *path);  // with its children
 // Returns a record of SPACE, a ledger or an intent to delete objects; NULL: there is none.
 const char *tool_find_leftover(unsigned region);
 // Counts the records whose paths contain `text`, except those of ledgers and bundles.

@@ -1,5 +1,5 @@
 // Operators' commands that speak with the metadata service: `geminga init`, `geminga bookie drain`,
-// and a walk through all records. Each runs as a process of one node.
+// the deletion of a record, and a walk through all records. Each runs as a process of one node.
 #include <string.h>
 
 #include "bookie/client/autorecovery/drain.h"
@@ -15,7 +15,7 @@ static struct tool {
     struct rt_sim_node *node;
     unsigned region;
     void (*begin)(struct rt_machine *machine);
-    const char *bookie, *counted;
+    const char *bookie, *counted, *deleted;
     bool is_done;
     char found[400];
 } tool;
@@ -97,6 +97,36 @@ bool tool_drain(unsigned region, const char *bookie) {
     tool.bookie = bookie;
     tool_run(region, drain_begin, "the drain");
     return process.drain.state == DRAIN_DRAINED;
+}
+
+// DELETING A RECORD
+
+static void next_record_delete(struct meta_record_op *op, rt_err err) {
+    if (err) rule_broken("operators get answers", "%s: %s", tool.deleted, rt_err_name(err));
+    tool.is_done = process.path_count == 0;
+    if (tool.is_done) return;
+    meta_record_delete(process.access.records, op, rt_bytes_of(process.paths[--process.path_count]),
+                       -1, next_record_delete);
+}
+
+static void on_deleted_children(struct meta_record_op *op, rt_err err) {
+    process.paths[process.path_count++] = tool.deleted;
+    for (size_t i = 0; !err && i < op->name_count && process.path_count < PATHS_MAX; i++) {
+        process.paths[process.path_count++] = rt_arena_print(
+            &process.arena, "%s/%.*s", tool.deleted, (int)op->names[i].size, op->names[i].data);
+    }
+    next_record_delete(op, err);
+}
+
+static void deletion_begin(struct rt_machine *machine) {
+    (void)machine;
+    meta_record_list(process.access.records, &process.op, rt_bytes_of(tool.deleted), &process.arena,
+                     NULL, on_deleted_children);
+}
+
+void tool_delete_record(unsigned region, const char *path) {
+    tool.deleted = path;
+    tool_run(region, deletion_begin, "the deletion of a record");
 }
 
 // LEFTOVERS
