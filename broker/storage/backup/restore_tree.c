@@ -368,7 +368,9 @@ static rt_err records_visit(struct tree *self,
 // prove it unused.
 static struct proto_ledger_metadata ledger_metadata_make(struct tree *self,
                                                          const struct ledger_use *use) {
-    struct proto_ledger_metadata metadata = {.has_ctime = true,
+    struct proto_ledger_metadata metadata = {.state = PROTO_LEDGER_CLOSED,
+                                             .digest = PROTO_DIGEST_CRC32C,
+                                             .has_ctime = true,
                                              .ctime_ms = (int64_t)self->manifest->cut_ms};
     if (use->topics != 1 || !self->store_id[0]) return metadata;
     const struct proto_ledger_custom custom[] = {
