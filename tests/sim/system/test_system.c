@@ -469,7 +469,7 @@ static void restore_plan_draw(struct plan *plan, uint64_t seed) {
 
 Test(sim_system, a_restored_region_has_all_that_was_confirmed_before_its_backup, .timeout = 100000,
      .description = TEST_SEEDED) {
-    static const uint64_t known[] = {14071, 1069560322094};
+    static const uint64_t known[] = {14071, 1069560322094, 1069560322178};
     struct test_seeds seeds = test_seeds_begin(RESTORE_SEEDS, known, COUNT_OF(known));
     unsigned restores = 0, failures = 0;
     for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
