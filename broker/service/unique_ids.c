@@ -1,10 +1,17 @@
-// The record is a text: the first unreserved number, a space, and a random word. After a lost
-// reply, the word tells a loop whether it or another loop has reserved the block.
+// The record is the text "NEXT WORD JUMP". NEXT is the first unreserved number. After a lost reply,
+// the random WORD tells a loop whether it or another loop has reserved the block. JUMP is how far
+// recoveries have advanced NEXT; if it is missing, as in 0.4, it counts as 0.
+//
+// A restore or promotion rolls the record back while clients keep their numbers. The lost cluster
+// has counted on from the record or from its clock, and either may be ahead of this broker's clock.
+// So both are advanced by as much as the transaction ids (broker/storage/backup/jump.h).
 #include "broker/service/unique_ids.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
+#include "broker/features/recovery/recovery.h"
 #include "meta/client/records.h"
 #include "runtime/machine.h"
 
@@ -15,6 +22,7 @@ struct broker_unique_ids {
     struct broker_service_hook hook;
     const char *path;
     int64_t next, end;
+    int64_t jump;            // of all recoveries so far
     int64_t wanted;          // the start of the block that is being reserved
     struct rt_list waiting;  // struct broker_unique_id
     struct meta_record_op op;
@@ -52,10 +60,17 @@ static void on_reservation_written(struct meta_record_op *op, rt_err err) {
     reservation_end(self);
 }
 
+// Sets `wanted` to the record's next number, plus the part of `jump` that it does not include yet.
 static bool record_parse(struct broker_unique_ids *self, struct rt_bytes record) {
     char *end;
-    self->wanted = strtoll(rt_arena_text(&self->arena, record), &end, 10);
-    if (*end == ' ' && self->wanted > 0 && self->wanted < INT64_MAX / 2) return true;
+    const int64_t next = strtoll(rt_arena_text(&self->arena, record), &end, 10);
+    const char *field = *end == ' ' ? strchr(end + 1, ' ') : NULL;
+    const int64_t included = field ? strtoll(field, NULL, 10) : 0;
+    const int64_t missing = included >= 0 && included < self->jump ? self->jump - included : 0;
+    if (*end == ' ' && included >= 0 && next > 0 && next < INT64_MAX / 2 - missing) {
+        self->wanted = next + missing;
+        return true;
+    }
     if (rt_log_allows(&self->service->log_limit, "broker"))
         rt_log_error("broker", "a counter in the metadata is invalid path=%s", self->path);
     return false;
@@ -69,14 +84,13 @@ static void on_reservation_record_read(struct meta_record_op *op, rt_err err) {
     if (self->is_closed || (!is_new && (err || !record_parse(self, op->data))))
         return reservation_end(self);
     struct rt_machine *machine = rt_loop_machine(self->service->loop);
-    // Numbers are at least the current time, since a restore rolls the record back while clients
-    // keep their numbers.
     int64_t now_us = (int64_t)(rt_machine_wall_ns(machine) / RT_NS_PER_US);
-    if (self->wanted < now_us) self->wanted = now_us;
+    if (self->wanted < now_us + self->jump) self->wanted = now_us + self->jump;
     rt_machine_entropy(machine, &word, sizeof(word));
     struct meta_records *records = broker_service_records(self->service);
-    struct rt_bytes record = rt_bytes_of(
-        rt_arena_print(&self->arena, "%" PRId64 " %" PRIx64, self->wanted + BLOCK_SIZE, word));
+    struct rt_bytes record =
+        rt_bytes_of(rt_arena_print(&self->arena, "%" PRId64 " %" PRIx64 " %" PRId64,
+                                   self->wanted + BLOCK_SIZE, word, self->jump));
     if (is_new)
         meta_record_create(records, op, rt_bytes_of(self->path), record, on_reservation_written);
     else
@@ -118,6 +132,7 @@ struct broker_unique_ids *broker_unique_ids_open(struct broker_service *service,
     struct broker_unique_ids *self = RT_NEW(struct broker_unique_ids);
     self->service = service;
     self->path = path;
+    self->jump = broker_recovery_of(service->topics).first_txn;
     self->hook.close = ids_close;
     rt_list_init(&self->waiting);
     broker_service_hook_add(service, &self->hook);

@@ -1,4 +1,6 @@
 // Produce: each batch of an idempotent producer is stored once and in order, whatever fails.
+#include "broker/storage/backup/jump.h"
+#include "meta/client/records.h"
 #include "proto/kafka/errors.h"
 #include "proto/kafka/records/batch.h"
 #include "proto/kafka/transactions.h"
@@ -368,4 +370,84 @@ Test(sim_kafka_produce, pipelined_batches_are_stored_once_in_order, .description
         log_compare(receipts, (unsigned)seed);
         stage_close();
     }
+}
+
+// PRODUCER IDS
+
+#define COUNTER_PATH "/counters/kafka-producer-id"
+
+static struct {
+    struct meta_record_op op;
+    struct rt_bytes path, data;
+    bool is_done;
+} replacement;
+
+static void on_record_created(struct meta_record_op *, rt_err err) {
+    cr_assert_eq(err, RT_OK);
+    replacement.is_done = true;
+}
+
+static void on_record_deleted(struct meta_record_op *op, rt_err err) {
+    cr_assert(!err || err == RT_ENOTFOUND);
+    replacement.is_done = !replacement.data.size;
+    if (!replacement.is_done)
+        meta_record_create(broker_service_records(cluster_service(0, 0)), op, replacement.path,
+                           replacement.data, on_record_created);
+}
+
+static void replacement_begin(void *service) {
+    meta_record_delete(broker_service_records(service), &replacement.op, replacement.path, -1,
+                       on_record_deleted);
+}
+
+// Empty data: the record is only deleted.
+static void record_replace(const char *path, struct rt_bytes data) {
+    replacement = (typeof(replacement)){.path = rt_bytes_of(path), .data = data};
+    cluster_run(cluster_service(0, 0)->loop, replacement_begin, cluster_service(0, 0));
+    cluster_await(&replacement.is_done);
+}
+
+static int64_t producer_id_after_restart(void) {
+    const struct proto_kafka_init_producer_id_request request = {.producer_id = -1};
+    sim_kafka_close(&client);
+    cluster_stop(0);
+    cluster_start(0);
+    client.broker = 0;
+    const struct proto_kafka_init_producer_id_response *response =
+        SIM_KAFKA_CALL(&client, init_producer_id, 1, &request);
+    cr_assert(response && !response->error_code);
+    return response->producer_id;
+}
+
+// Each round goes back to the same counter, and to a clock that is behind the lost cluster's.
+static void recoveries_check(const char *counter_at_cut) {
+    enum { BEHIND_S = 1800, ROUNDS = 3 };
+    struct broker_recovery recovery = {0};
+    struct rt_buf record = {0};
+    cluster_open(1, (const char *const[]){SIM_KAFKA_FLAGS, NULL});
+    cluster_stop(1);
+    record_replace(COUNTER_PATH, rt_bytes_of(counter_at_cut));
+    int64_t lost = producer_id_after_restart();
+    for (int round = 0; round < ROUNDS; round++) {
+        recovery = backup_jump_recovery(recovery, backup_jump_seconds(0, 0), 1, 0);
+        rt_buf_clear(&record);
+        broker_recovery_encode(recovery, &record);
+        record_replace(BROKER_RECOVERY_PATH, rt_buf_bytes(&record));
+        record_replace(COUNTER_PATH, rt_bytes_of(counter_at_cut));
+        rt_sim_clock_jump(cluster.brokers[0].sim_node, -BEHIND_S * (int64_t)RT_NS_PER_S);
+        const int64_t first = producer_id_after_restart();
+        cr_expect_gt(first, lost);
+        lost = producer_id_after_restart();
+        cr_expect(lost > first && lost - first < recovery.first_txn, "ids jump once a recovery");
+    }
+    rt_buf_fini(&record);
+    stage_close();
+}
+
+Test(sim_kafka_produce, no_producer_id_is_used_again_after_a_recovery_with_a_slow_clock) {
+    recoveries_check("");
+}
+
+Test(sim_kafka_produce, no_producer_id_is_used_again_if_the_counter_is_ahead_of_all_clocks) {
+    recoveries_check("4000000000000000 a");  // as 0.4 writes it
 }

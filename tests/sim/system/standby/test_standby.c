@@ -276,7 +276,9 @@ Test(sim_system, standby_keeps_its_rules_with_all_protocols, .timeout = 100000,
 
 Test(sim_system, standby_keeps_its_rules_if_a_broker_misses_a_switch, .timeout = 100000,
      .description = TEST_SEEDED) {
-    seeds_judge(absent_broker_plan_draw, test_seeds_begin(ABSENT_SEEDS, NULL, 0),
+    // The counter of Kafka's producer ids is ahead of the promoted cluster's clock.
+    static const uint64_t known[] = {1069560322245};
+    seeds_judge(absent_broker_plan_draw, test_seeds_begin(ABSENT_SEEDS, known, COUNT_OF(known)),
                 PAIR_NOT_SWITCHED);
 }
 
