@@ -144,7 +144,11 @@ class PairCase(unittest.TestCase):
         cls.east.start()
         wait_until("east is fenced", lambda: cls.order(cls.east, "status").get("role") == "fenced")
         cls.out = cls.folder / "out"
-        cls.done = cls.export(cls.out)
+
+        def export_is_accepted():
+            cls.done = cls.export(cls.out)
+            return "its session not expired" not in cls.done.stderr
+        wait_until("the sessions of the killed brokers expire", export_is_accepted)
 
 
 class DeletedLedgers(PairCase):
