@@ -630,6 +630,19 @@ Test(sim_system, no_metadata_server_is_elected_without_entries_that_a_running_on
     text_judge(text);
 }
 
+// A local message lies between the chunks of a replicated one, and the consumer stops behind it.
+Test(sim_system, a_cumulative_acknowledgement_spares_the_chunks_of_a_later_message) {
+    char text[] =
+        "seed 1069560322257:\n"
+        "  features: cumulative acknowledgements, chunks, compaction, replication, "
+        "replicated subscriptions\n"
+        "   1. east: publish (orders, number 720)\n"
+        "   2. west: consume (orders, number 354), wait 10 ms\n"
+        "   3. west: publish (orders, number 24)\n"
+        "   4. east: publish with received properties (orders, number 496)\n";
+    text_judge(text);
+}
+
 // A quota in east keeps records from north, which then deletes later ones.
 Test(sim_system, a_deletion_of_records_spares_those_that_never_reached_its_region) {
     char text[] =

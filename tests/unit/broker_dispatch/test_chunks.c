@@ -325,6 +325,88 @@ Test(broker_chunks, an_ordered_subscription_keeps_the_chunks_behind_a_first_one_
     stage_close(&stage);
 }
 
+// CUMULATIVE ACKNOWLEDGEMENTS
+
+static uint64_t cumulative;
+
+static void cumulative_send(struct stage *self) {
+    const struct broker_entry_id id = {
+        .position = broker_position_of(managed_ledger_spans(self->topic.log), cumulative)};
+    broker_consumer_ack_upto(&self->consumers[0].base, &id);
+}
+
+static void ack_upto(uint64_t ordinal) {
+    cumulative = ordinal;
+    stage_turn(&stage, cumulative_send);
+}
+
+static void rejoin(uint32_t permits) {
+    stage_leave(&stage, 0);
+    stage.consumers[0].count = 0;
+    stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, permits);
+}
+
+Test(broker_chunks, a_cumulative_ack_spares_a_message_whose_rest_is_to_come) {
+    ordered_open();
+    publish("x0 a0 x0 a1 x0");
+    ack_upto(5);
+    cr_assert_eq(backlog(), 2);
+    rejoin(100);
+    publish("a2");
+    expect_got(0, "2 4 6");
+    ack_upto(6);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_cumulative_ack_spares_a_message_that_the_consumer_has_only_prefetched) {
+    ordered_open();
+    publish("a0 b0 a1 b1 a2 x0 b2");
+    ack_upto(5);
+    cr_assert_eq(backlog(), 4);
+    ack_upto(6);
+    rejoin(100);
+    expect_got(0, "2 4 7");
+    ack_upto(7);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_cumulative_ack_covers_copies_and_chunks_without_a_first_one) {
+    ordered_open();
+    publish("b1 a0 a1 a0 x0 a1 a2 a2 x0");
+    ack_upto(5);
+    cr_assert_eq(backlog(), 7);  // clients differ in which copy they use
+    ack_upto(9);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_cumulative_ack_during_a_redelivery_spares_only_later_messages) {
+    stage_open(&stage);
+    stage.topic.name.is_persistent = true;
+    stage_turn(&stage, stage_make_durable);
+    stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, 6);
+    publish("a0 a1 a2 b0 x0");
+    stage_nack(&stage, 0, 1);
+    expect_got(0, "1 2 3 4 5 1");
+    ack_upto(5);
+    cr_assert_eq(backlog(), 1);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_cumulative_ack_of_an_earlier_connection_leaves_no_first_chunk_behind) {
+    ordered_open();
+    publish("a0 a1 a2 x0");
+    rejoin(1);
+    expect_got(0, "1");
+    ack_upto(4);
+    cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+// LIMITS
+
 static void many_begin(struct stage *self) {
     char uuid[16];
     for (unsigned i = 0; i < BROKER_INCOMPLETE_MAX + 100; i++) {
