@@ -7,6 +7,7 @@
 import json
 import urllib.request
 
+from tests.interop.support.brokers import Redirects
 from tests.interop.support.kafka_servers import QUICK
 from tests.interop.support.listener_servers import ListenerStandalone
 from tests.interop.support.protocol_clients import AmqpClient
@@ -40,7 +41,7 @@ class AllListeners(ListenerStandalone):
             headers["Authorization"] = f"Bearer {self.token}"
         request = urllib.request.Request(self.http + (path if path.startswith("/") else f"/admin/v2/{path}"),
                                          None if body is None else json.dumps(body).encode(), headers, method=method)
-        with urllib.request.urlopen(request, timeout=START_TIMEOUT_S) as answer:
+        with urllib.request.build_opener(Redirects).open(request, timeout=START_TIMEOUT_S) as answer:
             return json.loads(answer.read() or "null")
 
     def open_topic(self, topic):
