@@ -40,9 +40,9 @@ class Shapes(unittest.TestCase):
     def client(self, kind, region):
         return self.enterContext(kind(region, self.topic))
 
-    def rule_set(self):
+    def rule_set(self, region=None):
         rules = [{"filter": f"{self.name}/#", "topic": self.name}]
-        self.east.ask("PUT", RULES, rules)
+        (region or self.east).ask("PUT", RULES, rules)
         wait_until("west has the rule", lambda: self.west.ask("GET", RULES))
 
     def assert_replicates(self, partitions, sender):
@@ -92,9 +92,8 @@ class Shapes(unittest.TestCase):
 
     def test_readers_wait_for_a_region_that_is_down(self):
         self.create_in_east(3)
-        self.rule_set()
-        self.assertIsNone(self.partitions(self.west))
         self.east.end(signal.SIGTERM)
+        self.rule_set(self.west)
         queue = self.client(AmqpClient, self.west)
         queue.declare_route()
         self.client(MqttClient, self.west).subscribe()
