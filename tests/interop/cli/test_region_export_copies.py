@@ -261,7 +261,7 @@ class LargeBacklog(CopiesCase):
 
     def test_the_messages_are_not_kept_in_memory(self):
         if is_sanitized():
-            self.skipTest("a sanitizer keeps freed memory")
+            self.skipTest("sanitizers need much more memory")
         words = ["region", "export", "--to", self.out, "--url", self.east.http, "--standby-key-file", self.key]
         peaks_kib = []
         with subprocess.Popen([program(), *words], stdout=subprocess.DEVNULL) as export:
