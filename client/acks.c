@@ -22,8 +22,8 @@ struct client_ack {
     struct rt_list due;  // linked while it has to be sent
     int32_t size, left;  // messages in the batch; left 0: the whole entry
     bool has_own;        // the application has acknowledged one of them
-    // Two bitmaps, least significant bit first: the unacknowledged messages, then those that count
-    // as acknowledged only because they were removed from the batch.
+    // Two bitmaps, least significant bit first: the unacknowledged messages, then the messages that
+    // count as acknowledged only because they were removed from the batch.
     uint64_t words[];
 };
 

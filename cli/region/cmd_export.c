@@ -275,7 +275,8 @@ static void totals_print(const struct export *self, const uint64_t totals[EXPORT
            totals[EXPORT_ABORTED], totals[EXPORT_DELAYED]);
     if (totals[EXPORT_OLDER])
         printf("%s/ has %" PRIu64
-               " more with a time before the cut. Publish those that the promoted cluster lacks.\n",
+               " more messages, dated before the cut. Publish any that the promoted cluster "
+               "lacks.\n",
                folders[EXPORT_OLDER], totals[EXPORT_OLDER]);
     printf("Messages that this cluster had consumed and deleted are neither saved nor counted.\n");
 }
@@ -385,7 +386,7 @@ const struct cli_command region_command_export = {
     .about =
         "Both clusters must run. DIR/messages gets a file for each topic, in the format of "
         "'geminga read --json'. Messages of open and of aborted transactions go to "
-        "DIR/uncommitted and DIR/aborted, and those that may be from before the cut to DIR/older. "
+        "DIR/uncommitted and DIR/aborted, and messages that may predate the cut to DIR/older. "
         "DIR/changed.txt lists the metadata that have "
         "changed. The exit status is 1 if something could not be read.\n\n"
         "Example:\n"

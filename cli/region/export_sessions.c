@@ -2,7 +2,7 @@
 // for sessions or is retained. This file collects those copies from beyond the fork.
 //
 // A copy does not name its place in the topic, so messages are told apart by their content. Equal
-// ones are exported as often as a single holder has them, less those that the topic still has.
+// ones are exported as often as a single holder has them, less the copies still in the topic.
 // Their bytes wait in the spill, a file. Memory has an index of them, and the state of one shard at
 // a time.
 #include <stdlib.h>

@@ -50,7 +50,7 @@ struct backlog_counter {
     int64_t furthest;    // the most entries from the cursor on that `progress` has found counted
     uint64_t recount_end;  // the counts are partial until it has reached this ordinal
     uint64_t wanted;       // a request waits until it has reached this ordinal; 0: none does
-    bool is_estimating;    // nobody waits for the count; the counts are an estimate until it ends
+    bool is_estimating;    // no request waits for the recount; the counts are an estimate meanwhile
     struct rt_timer progress, wait_timeout;
     struct backlog_total {
         int64_t entries, surplus;

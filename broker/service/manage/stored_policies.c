@@ -129,7 +129,7 @@ static void on_damaged_record_deleted(struct broker_steps *steps, rt_err err) {
     on_policies_record_read(steps, err ? err : RT_ENOTFOUND);
 }
 
-// Nobody knows which policies a damaged record had, so only the removal of all gets past it.
+// The policies of a damaged record are unknown, so only the removal of all policies gets past it.
 static void damaged_record_handle(struct stored_policies *state) {
     struct broker_steps *steps = &state->job->steps;
     if (state->changes && !state->edit)

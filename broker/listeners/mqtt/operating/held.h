@@ -34,7 +34,7 @@ struct mqtt_held_message {
     // The shard has certainly taken it after the past. Otherwise a checkpoint may have moved it.
     bool is_new;
 };
-// Visits each holder's messages in their order, except those that lie in the past.
+// Visits each holder's messages in their order. Messages of the PAST are left out.
 rt_err mqtt_held_visit(struct mqtt_held *self,
                        void (*visit)(void *context, const struct mqtt_held_message *message));
 
