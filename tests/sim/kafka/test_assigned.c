@@ -80,6 +80,42 @@ Test(sim_kafka_assigned, a_report_of_an_earlier_assignment_confirms_no_revocatio
     stage_close();
 }
 
+// A heartbeat with only the changed fields. `owned` is the member's one partition, or NULL. Returns
+// how many partitions the answer assigns, or -1 if it has no assignment.
+static int brief_beat(const struct member *member, int32_t *owned) {
+    struct proto_kafka_topic_id_partitions partitions = {topic_id, owned, 1};
+    const struct proto_kafka_consumer_group_heartbeat_request request = {
+        rt_bytes_of(GROUP),
+        id_of(member),
+        member->epoch,
+        .rebalance_timeout_ms = -1,
+        .topic_partitions = owned ? &partitions : NULL,
+        .topic_partitions_count = owned != NULL};
+    const struct proto_kafka_consumer_group_heartbeat_response response =
+        heartbeat(&proto_kafka_consumer_group_heartbeat_api, &request);
+    cr_assert_eq(response.error_code, 0);
+    if (!response.assignment) return -1;
+    return response.assignment->topic_partitions_count
+               ? (int)response.assignment->topic_partitions->partitions_count
+               : 0;
+}
+
+// After a time-out librdkafka repeats a heartbeat as it was, and not with all fields.
+Test(sim_kafka_assigned, an_assignment_is_repeated_until_the_member_reports_it) {
+    rebalance_begin();
+    cr_assert(!beat(anna, 2));
+    cr_assert_eq(brief_beat(anna, NULL), 1);
+    cr_assert(!beat(anna, 1));
+    cr_assert_eq(brief_beat(anna, NULL), -1);
+    cr_assert_eq(brief_beat(bert, NULL), 1);
+    cr_assert_eq(brief_beat(bert, NULL), 1);
+    broker_restart(reading.broker);
+    cr_assert_eq(brief_beat(bert, NULL), 1);
+    cr_assert_eq(brief_beat(bert, &(int32_t){1}), -1);
+    cr_assert_eq(brief_beat(bert, NULL), -1);
+    stage_close();
+}
+
 Test(sim_kafka_assigned, partitions_of_a_deleted_topic_need_no_report) {
     rebalance_begin();
     cr_assert_eq(cluster_admin(0, "DELETE", TOPIC_PATH "/partitions", NULL), 204);

@@ -48,6 +48,8 @@ static void coordinator_move(void) {
 static struct kafka_beat_outcome decide(const struct kafka_beat *beat) {
     struct kafka_beat_outcome outcome = kafka_beat_decide(&roster, beat, &arena);
     cr_assert_eq(outcome.error, 0, "error %d", outcome.error);
+    struct kafka_roster_member *member = kafka_roster_member(&roster, beat->member_id);
+    if (member) member->knows_assignment = outcome.knows_assignment;
     for (size_t i = 0; i < outcome.record_count; i++) apply(&roster, outcome.records[i]);
     return outcome;
 }

@@ -160,6 +160,7 @@ static void heartbeat_process(struct kafka_group_state *self, struct kafka_beat_
     }
     beat->awaits_plan = outcome.awaits_plan;
     beat->tells_assignment = outcome.tells_assignment;
+    if (member) member->knows_assignment = outcome.knows_assignment;
     if (!outcome.record_count) return heartbeat_conclude(self, beat);
     size_t growth = member_growth(member, &beat->beat, outcome.records[0].value.size);
     bool may_be_refused = outcome.awaits_plan || beat->beat.protocol_count;

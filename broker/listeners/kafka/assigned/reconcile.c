@@ -66,6 +66,18 @@ static bool may_have_missed_answer(const struct kafka_roster *roster,
     return beat->owned.items && (beat->named.items || beat->pattern.data);
 }
 
+// An answer may be lost without a sign: after a time-out librdkafka repeats its heartbeat as it
+// was. So only a report shows that a member has its assignment. In a share group the epoch does.
+static bool member_knows_assignment(const struct kafka_roster *roster,
+                                    const struct kafka_roster_member *member,
+                                    const struct kafka_beat *beat,
+                                    struct kafka_partition_set assigned) {
+    if (!member || !kafka_partition_set_equals(assigned, member->state.assigned)) return false;
+    if (roster->is_shared) return true;
+    return beat->owned.items ? kafka_partition_set_equals(beat->owned, assigned)
+                             : member->knows_assignment;
+}
+
 // A client reports the last assignment that it has applied completely. If that lacks an assigned
 // partition, the client may be taking partitions now, and will report again when it has them. It
 // never reports those of a topic that was deleted or that it no longer subscribes to.
@@ -169,9 +181,10 @@ struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,
     // A client reports revoked partitions only once, so such a heartbeat waits for the plan.
     bool reports = state.revoking.items_count && beat->owned.items;
     outcome.awaits_plan = !has_plan && (!is_alike || reports || state.epoch == KAFKA_EPOCH_JOINS);
-    outcome.tells_assignment = !member || may_have_missed_answer(roster, beat) ||
-                               beat->epoch != member->state.epoch ||
-                               !kafka_partition_set_equals(state.assigned, member->state.assigned);
+    outcome.knows_assignment = member_knows_assignment(roster, member, beat, state.assigned);
+    outcome.tells_assignment = !member || !outcome.knows_assignment ||
+                               may_have_missed_answer(roster, beat) ||
+                               beat->epoch != member->state.epoch;
 
     struct broker_record record = kafka_roster_member_record(beat->member_id, &state, arena);
     if (!member || !rt_bytes_equal(record.value, member->value))

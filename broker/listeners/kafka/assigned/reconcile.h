@@ -24,6 +24,7 @@ struct kafka_beat_outcome {
     // The heartbeat has to be decided again after the next plan, as for a new member.
     bool awaits_plan;
     bool tells_assignment;
+    bool knows_assignment;  // the caller sets this in the member
 };
 
 struct kafka_beat_outcome kafka_beat_decide(const struct kafka_roster *roster,

@@ -77,6 +77,7 @@ struct kafka_roster_member {
     size_t topic_count;
     struct kafka_partition_set target;  // `items` NULL: no plan has included the member
     bool is_settled, has_instance;
+    bool knows_assignment;  // it has reported `state.assigned` to this coordinator
     // Timestamps that the coordinator keeps; initially 0.
     uint64_t heard_ns, revoking_since_ns, matched_ns;
     uint64_t rejoin_since_ns;  // a classic member has been told to join again
