@@ -9,11 +9,13 @@ from confluent_kafka import (
     AcknowledgeType,
     Consumer,
     ConsumerGroupState,
+    ConsumerGroupTopicPartitions,
     ConsumerGroupType,
     KafkaError,
     KafkaException,
     Producer,
     ShareConsumer,
+    TopicPartition,
     admin,
 )
 
@@ -55,6 +57,16 @@ class Member:
     def read(self, count):
         wait_until(f"{count} records are read", lambda: self.poll() and len(self.values) >= count, PATIENCE_S)
         return sorted(self.values)
+
+    def commit(self):
+        """None after a time-out. With the short interval of these tests, librdkafka waits only a second for answers."""
+        try:
+            return self.consumer.commit(asynchronous=False)
+        except KafkaException as error:
+            # The epoch is stale if the heartbeat that has raised it has timed out.
+            if error.args[0].code() not in (KafkaError._TIMED_OUT, KafkaError.STALE_MEMBER_EPOCH):
+                raise
+            return None
 
     def await_error(self):
         wait_until("an error is reported", lambda: self.poll() is not None and self.errors, PATIENCE_S)
@@ -184,24 +196,37 @@ class Groups(Case):
             member.consumer.commit(asynchronous=False)
             member.consumer.close()
 
+    def read_and_commit(self, member, offset):
+        """Returns a record of each of the member's two partitions. The group is stable, so nothing is revoked."""
+        member.revoked.clear()
+        wait_until("2 records are read", lambda: member.poll() and (len(member.values) >= 2 or member.errors),
+                   PATIENCE_S)
+        self.assertEqual((member.errors, member.revoked), ([], []))
+        committed = wait_until("the commit is answered", member.commit, PATIENCE_S)
+        self.assertEqual([(one.offset, one.error) for one in committed], [(offset, None)] * 2)
+        taken, member.values = member.values, []
+        return taken
+
     def roll(self, assignor):
         """Replaces two members one by one, and back. Each record is read once."""
-        classic = COMMITS_ITSELF | {"group.protocol": "classic", "partition.assignment.strategy": assignor,
-                                    "heartbeat.interval.ms": 100}
+        # The group begins with offsets, so no member resets one. If librdkafka 2.16 gives a partition up and takes it
+        # again while its ListOffsets is under way, the outdated answer makes it repeat the reset 500 ms later.
+        modern = COMMITS_ITSELF | {"auto.offset.reset": "error"}
+        classic = modern | {"group.protocol": "classic", "partition.assignment.strategy": assignor,
+                            "heartbeat.interval.ms": 100}
         self.create(6)
+        starts = [TopicPartition(self.name, partition, 0) for partition in range(6)]
+        stored, = results(self.admin.alter_consumer_group_offsets([ConsumerGroupTopicPartitions(self.name, starts)]))
+        self.assertEqual([one.error for one in stored.topic_partitions], [None] * 6)
         members = [self.member(classic), self.member(classic)]
         self.settle(members, [3, 3])
-        for step, config in enumerate((COMMITS_ITSELF, COMMITS_ITSELF, classic, classic)):
+        for step, config in enumerate((modern, modern, classic, classic)):
             members.append(self.member(config))
             self.settle(members, [2, 2, 2])
             self.assertEqual(self.stable(members).type, ConsumerGroupType.CONSUMER)
             self.produce(values(6 * step, 6 * step + 6), 6)
-            self.assertEqual(sorted(value for member in members for value in member.read(2)),
+            self.assertEqual(sorted(value for member in members for value in self.read_and_commit(member, step + 1)),
                              values(6 * step, 6 * step + 6))
-            for member in members:
-                member.consumer.commit(asynchronous=False)
-                member.values.clear()
-                self.assertEqual(member.errors, [])
             members.pop(0).consumer.close()
             self.settle(members, [3, 3])
         group = self.stable(members)
