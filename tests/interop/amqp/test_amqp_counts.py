@@ -40,6 +40,12 @@ class HiddenMessages(CountsCase):
 
 
 class HeldMessages(CountsCase):
+    def await_backlog(self, count):
+        """Unlike the queue's count, the backlog shows the acknowledgements of held messages."""
+        path = f"persistent/public/default/amqp.{self.queue}/stats"
+        wait_until("the acknowledgements arrive",
+                   lambda: self.east.ask("GET", path)["subscriptions"]["amqp"]["msgBacklog"] == count)
+
     def test_a_queue_is_not_empty_because_another_region_has_acknowledged_what_a_client_holds(self):
         east, west = self.channel(self.east), self.channel(self.west)
         east.declare(self.queue)
@@ -49,9 +55,7 @@ class HeldMessages(CountsCase):
             east.get(self.queue)
         for tag in [west.get(self.queue).tag for _ in range(20)][5:]:
             west.ack(tag)
-        path = f"persistent/public/default/amqp.{self.queue}/stats"
-        wait_until("the acknowledgements arrive",
-                   lambda: self.east.ask("GET", path)["subscriptions"]["amqp"]["msgBacklog"] == 12)
+        self.await_backlog(12)
         self.await_count(self.east, 7)
         self.assert_not_empty()
 
@@ -64,6 +68,7 @@ class HeldMessages(CountsCase):
         east.nack(tags[11], multiple=True)
         for tag in [west.get(self.queue).tag for _ in range(20)][5:]:
             west.ack(tag)
+        self.await_backlog(5)
         self.await_count(self.east, 5)
         east.nack(tags[-1], multiple=True)
         self.publish(east, numbered(15, 20))
