@@ -55,26 +55,32 @@ class Recounts(AmqpCase):
 
     @contextlib.contextmanager
     def second_batch_unreadable(self):
-        objects = {path: path.read_bytes() for path in self.store.rglob(f"*-ledger-{self.ledgers[1]}")}
+        """Renames, so that the broker never reads half an object."""
+        aside = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        objects = list(self.store.rglob(f"*-ledger-{self.ledgers[1]}"))
         self.assertTrue(objects)
         for path in objects:
-            path.unlink()
+            path.rename(aside / path.name)
         try:
             yield
         finally:
-            for path, content in objects.items():
-                path.write_bytes(content)
+            for path in objects:
+                (aside / path.name).rename(path)
+
+    def await_answer(self, path):
+        """The management API answers 503 while it does not know its brokers, or a queue's count."""
+        def answer():
+            try:
+                return [self.server.manage("GET", path)]
+            except urllib.error.HTTPError as error:
+                with error:
+                    self.assertEqual(error.code, 503)
+                return None
+        return wait_until(f"{path} is answered", answer)[0]
 
     def crash(self):
-        def knows_its_brokers():
-            try:
-                return self.server.manage("GET", "connections") is not None
-            except urllib.error.HTTPError as error:
-                error.close()
-                return False
-
         self.server.restart(signal.SIGKILL)
-        wait_until("the management API answers", knows_its_brokers)
+        self.await_answer("connections")
 
     def linger(self):
         """Lets the grace time pass, and the wait for a calm queue. A shorter time only hides faults."""
@@ -119,7 +125,7 @@ class Recounts(AmqpCase):
         self.fill({})
         self.crash()
         channel = self.channel()
-        self.assertIs(self.server.manage("GET", f"queues/%2F/{self.queue}").get("messages_estimated"), True)
+        self.assertIs(self.await_answer(f"queues/%2F/{self.queue}").get("messages_estimated"), True)
         for _ in range(TOTAL - 1):
             self.assertGreater(channel.get(self.queue).messages, 0)
             self.assertGreater(channel.count(self.queue), 0)

@@ -34,9 +34,12 @@ class Markers(ValueRegions):
             self.commit(offset + 1)
             wait_until("a marker follows", lambda before=entries: self.entries(self.east) > before)
 
-    def output(self, region, *words):
-        done = subprocess.run([program(), "admin", "--admin-url", region.http, *words], capture_output=True,
+    def run_admin(self, region, *words):
+        return subprocess.run([program(), "admin", "--admin-url", region.http, *words], capture_output=True,
                               text=True, timeout=PATIENCE_S, check=False)
+
+    def output(self, region, *words):
+        done = self.run_admin(region, *words)
         self.assertEqual(done.returncode, 0, done.stdout + done.stderr)
         return done.stdout
 
@@ -48,6 +51,8 @@ class Markers(ValueRegions):
     def test_the_lag_is_the_number_of_unread_records(self):
         self.write_between_markers("abc")
         self.assertEqual([region.offset_at(self.topic, LATEST) for region in self.regions], [3, 3])
+        wait_until("west has the group",
+                   lambda: self.run_admin(self.west, "kafka", "describe-group", self.topic).returncode == 0)
         for region in self.regions:
             wait_until("nothing waits", lambda region=region: self.lags(region) == [0, 0])
             self.assertNotIn("record", self.output(region, "topics", "why-blocked", self.topic, "-s", self.topic))

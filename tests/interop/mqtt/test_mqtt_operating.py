@@ -92,7 +92,8 @@ class Operating(MqttCase):
             for payload in (bytes(300), b"fits"):
                 self.device.publish(name, payload, 1)
             self.assertEqual(small.receive().payload, b"fits")
-        self.assertEqual(self.operator.mqtt("GET", "session", clientId=self.topic)["dropped"]["tooLarge"], 3)
+        wait_until("all three are counted",  # the retained one comes from another shard
+                   lambda: self.operator.mqtt("GET", "session", clientId=self.topic)["dropped"]["tooLarge"] == 3)
         self.assertEqual(self.server.metric("geminga_mqtt_dropped_too_large_total"), before + 3)
         self.assertIn("tooLarge", self.operator.why(self.topic))
         self.device.publish(f"{self.topic}/retained", b"", 1, retain=True)
