@@ -28,6 +28,7 @@ static void sweep_end(struct broker_orphans *self, rt_err err) {
 }
 
 static void next_ledger_check(struct broker_orphans *self);
+static bool next_origin_check(struct broker_orphans *self);
 
 // Reads a record. Only the read for a suspect, which can lead to a deletion, needs a sync.
 static void record_read(struct broker_orphans *self, const char *path, meta_record_done_fn *done) {
@@ -88,7 +89,9 @@ static void on_topics_root_read(struct meta_record_op *op, rt_err err) {
 static void on_kept_guard_verdict(struct broker_kept_guard *guard, bool spares) {
     struct broker_orphans *self = rt_container_of(guard, struct broker_orphans, guard);
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (spares || !broker_suspects_add(&sweep->suspects, sweep->id)) return next_ledger_check(self);
+    if (spares) return next_ledger_check(self);
+    if (next_origin_check(self)) return;
+    if (!broker_suspects_add(&sweep->suspects, sweep->id)) return next_ledger_check(self);
     if (!self->are_remote || self->deletes_remote)
         return meta_record_stat(self->context->records, &self->record,
                                 rt_bytes_of(BROKER_TOPICS_ROOT), on_topics_root_read);
@@ -287,17 +290,26 @@ static void on_origin_record_read(struct meta_record_op *op, rt_err err) {
 
 // THE LEDGER: rule 1
 
-static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
-    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
+// Returns false if the ledger has no further origin.
+static bool next_origin_check(struct broker_orphans *self) {
     struct broker_orphan_ledgers *sweep = &self->ledgers;
-    if (err || self->closed ||
-        !managed_origin_read(op->metadata, self->store.value, &self->arena, &sweep->origin) ||
-        proto_zk_path_check(rt_bytes_of(sweep->origin.path)))
-        return next_ledger_check(self);
-    sweep->metadata = op->metadata;
+    if (!managed_origin_read_at(sweep->metadata, self->store.value, sweep->origins_checked++,
+                                &self->arena, &sweep->origin))
+        return false;
     sweep->space = NULL;
     sweep->is_named = sweep->is_paged = false;
-    record_read(self, sweep->origin.path, on_origin_record_read);
+    if (self->closed || proto_zk_path_check(rt_bytes_of(sweep->origin.path)))
+        next_ledger_check(self);
+    else
+        record_read(self, sweep->origin.path, on_origin_record_read);
+    return true;
+}
+
+static void on_ledger_metadata_read(struct ledger_store_op *op, rt_err err) {
+    struct broker_orphans *self = rt_container_of(op, struct broker_orphans, op);
+    self->ledgers.metadata = op->metadata;
+    self->ledgers.origins_checked = 0;
+    if (err || !next_origin_check(self)) next_ledger_check(self);
 }
 
 static void on_ledgers_listed(struct ledger_store_op *op, rt_err err) {

@@ -9,6 +9,7 @@
 //      does not have the version that this write replaces.
 //   4. The sweep before has found the same, so an operator has an interval to undo a mistake.
 //   5. After that, the store still has its identity.
+// A ledger with several origins must meet rules 2 and 3 for each, and none may be a kept log.
 // An error or a record that cannot be decoded keeps the ledger. Three kinds have their own rule 3:
 // - A compacted ledger is in a property of its topic from before its creation until the cursor has
 //   been stored. So the cursor, read after the topic, must not name it either.
@@ -94,6 +95,7 @@ struct broker_orphans {
         size_t count, next;
         const struct proto_ledger_metadata *metadata;
         struct managed_origin origin;
+        size_t origins_checked;
         const char *space;        // of a schema whose namespace may be deleted, or NULL
         int32_t locator_version;  // of that schema; -1: it has no locator
         bool is_named, is_paged;

@@ -303,22 +303,29 @@ static void next_binding_check(struct deleted_call *self) {
 
 // THE LEDGERS of a log that gets another name
 
-static void next_ledger_origin_remove(struct deleted_call *self);
+static void next_ledger_origin_add(struct deleted_call *self);
 
-static void on_ledger_origin_removed(struct ledger_store_op *op, rt_err err) {
+static void on_ledger_origin_added(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
     if (!err || err == RT_ENOTFOUND) self->inner++;
     if (step_ok_or_refuse(self, err == RT_EAGAIN || err == RT_ENOTFOUND ? RT_OK : err))
-        next_ledger_origin_remove(self);
+        next_ledger_origin_add(self);
 }
 
-// Removes the former topic's name from the ledger's metadata. Otherwise the collector of orphans
-// would look for the ledger in that topic's record, and reports of damage would name that topic.
-static void ledger_origin_remove(struct ledger_store_op *op, rt_err err) {
+// Adds the new name to the ledger's origins. Otherwise the collector of orphans would look for the
+// ledger only in the former topic's record, and reports of damage would name that topic.
+static void ledger_origin_add(struct ledger_store_op *op, rt_err err) {
     struct deleted_call *self = rt_container_of(op, struct deleted_call, ledger);
-    const struct broker_kept_ledger ledger = self->logs[self->at].content.ledgers[self->inner];
-    if (err || !managed_custom_value(op->metadata, MANAGED_ORIGIN_KEY).size)
-        return on_ledger_origin_removed(op, err);
+    const struct deleted_log *log = &self->logs[self->at];
+    const struct broker_kept_ledger ledger = log->content.ledgers[self->inner];
+    if (err || (!managed_custom_value(op->metadata, MANAGED_ORIGIN_KEY).size &&
+                !managed_custom_value(op->metadata, MANAGED_ORIGINS_KEY).size))
+        return on_ledger_origin_added(op, err);
+    const char *target = deleted_log_path(self, &log->target);
+    const struct proto_ledger_custom origins = {
+        RT_BYTES_LITERAL(MANAGED_ORIGINS_KEY),
+        managed_origins_add(op->metadata, deleted_log_path(self, &log->former), target,
+                            self->call.arena)};
     struct proto_ledger_metadata *next = rt_arena_alloc(self->call.arena, sizeof(*next));
     struct proto_ledger_custom *custom =
         rt_arena_zero(self->call.arena, op->metadata->custom_count, sizeof(*custom));
@@ -328,23 +335,24 @@ static void ledger_origin_remove(struct ledger_store_op *op, rt_err err) {
     for (size_t i = 0; i < op->metadata->custom_count; i++) {
         struct proto_ledger_custom item = op->metadata->custom[i];
         if (rt_bytes_equal(item.key, RT_BYTES_LITERAL("pulsar/managed-ledger")))
-            item.value = broker_record_name(
-                rt_bytes_of(deleted_log_path(self, &self->logs[self->at].target)));
-        if (!rt_bytes_equal(item.key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)))
+            item.value = broker_record_name(rt_bytes_of(target));
+        if (!rt_bytes_equal(item.key, RT_BYTES_LITERAL(MANAGED_ORIGIN_KEY)) &&
+            !rt_bytes_equal(item.key, origins.key))
             custom[next->custom_count++] = item;
     }
+    if (origins.value.size) custom[next->custom_count++] = origins;
     if (step_ok_or_refuse(self, RT_OK))
         ledger_store_write(context_of(self)->store, op, ledger.id, next, op->version,
-                           on_ledger_origin_removed);
+                           on_ledger_origin_added);
 }
 
-static void next_ledger_origin_remove(struct deleted_call *self) {
+static void next_ledger_origin_add(struct deleted_call *self) {
     struct admin_call *call = &self->call;
     const struct deleted_log *log = &self->logs[self->at];
     if (self->is_renamed && self->inner < log->content.ledger_count)
         return ledger_store_read(context_of(self)->store, &self->ledger,
                                  log->content.ledgers[self->inner].id, call->arena, NULL,
-                                 ledger_origin_remove);
+                                 ledger_origin_add);
     self->inner = 0;
     deleted_queue_prepare(self, log);
     next_binding_check(self);
@@ -355,7 +363,7 @@ static void next_log_restore(struct deleted_call *self) {
     self->inner = 0;
     if (!step_ok_or_refuse(self, RT_OK)) return;
     if (self->at == self->count) return partitioned_deleted_mark_clear(self);
-    next_ledger_origin_remove(self);
+    next_ledger_origin_add(self);
 }
 
 static void on_folder_created(struct admin_call *call, rt_err err) {

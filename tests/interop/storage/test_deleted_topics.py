@@ -174,6 +174,36 @@ class Protocols(unittest.TestCase):
         self.assertEqual(backlog_of(server, "former"), ["2", "4"])
         self.assertEqual(texts_of(server, "taken", 1), ["successor"])
 
+    def test_the_ledgers_of_a_renamed_topic_are_collected_once_no_record_has_them(self):
+        server, records = self.server, "/managed-ledgers/public/default/persistent"
+        backlog_make(server, "name0")
+        ledger = ledger_of(server, "name0")
+        for former, name in ("name0", "name1"), ("name1", "name2"):
+            server.ask("DELETE", f"{TOPICS}/{former}")
+            deleted(server, former, "--as", name)
+        await_sweeps(server)
+        self.assertEqual(backlog_of(server, "name2"), ["2", "4"])
+        server.ask("PUT", f"{TOPICS}/name2/unload")
+        with metadata_of(server) as meta:
+            meta.delete(f"{records}/name2", recursive=True)  # as if the broker had died before deleting the ledger
+            wait_until("the orphan is deleted", lambda: not meta.exists(ledger))
+
+    def test_a_restore_under_another_name_that_never_commits_costs_no_ledger(self):
+        server = self.server
+        backlog_make(server, "stayed")
+        server.ask("DELETE", f"{TOPICS}/stayed")
+        row, = rows_of(server, "stayed")
+        with metadata_of(server) as meta:
+            path, = (f"{KEPT}/{name}" for name in meta.get_children(KEPT) if f".{int(row['id'], 16):x}." in name)
+            record = meta.get(path)[0]
+            deleted(server, "stayed", "--as", "unreached")
+            meta.create(path, record)  # undoes the commit, but not the changes to the ledgers
+            meta.delete("/managed-ledgers/public/default/persistent/unreached", recursive=True)
+        await_sweeps(server)
+        deleted(server, "stayed")
+        await_sweeps(server)
+        self.assertEqual(backlog_of(server, "stayed"), ["2", "4"])
+
     def test_an_interrupted_restore_is_completed_but_not_for_a_successor(self):
         server = self.server
         publish(server, "resumed", ["0"])
