@@ -7,11 +7,20 @@
 #include "broker/topic/topic.h"
 
 // Returns how many of the last `offsets` offsets remain without the acknowledged entries. Markers
-// of replication are among those and take no offset, so the result is at least `least` there.
+// of replication are among those and take no offset, also after replication was turned off. So the
+// result is at least the number of unacknowledged messages that are known: the `open` ones in
+// `entries` entries of the backlog, and one for each other entry from the log start on.
 static int64_t unacked_offsets_count(const struct broker_subscription *subscription,
-                                     int64_t offsets, uint64_t least) {
-    const int64_t count = offsets - (int64_t)broker_subscription_acks(subscription)->behind;
-    const int64_t floor = subscription->topic->settings.replicates ? (int64_t)least : 0;
+                                     int64_t offsets, uint64_t open, uint64_t entries) {
+    const struct broker_acks *acks = broker_subscription_acks(subscription);
+    const uint64_t backlog = broker_subscription_backlog(subscription);
+    const uint64_t last_deleted = broker_offsets_last_deleted(subscription->topic);
+    if (last_deleted > acks->done) {
+        open = 0;  // They may be deleted.
+        entries = last_deleted - acks->done;
+    }
+    const int64_t floor = (int64_t)(open + (backlog > entries ? backlog - entries : 0));
+    const int64_t count = offsets - (int64_t)acks->behind;
     if (count >= floor) return count;
     return floor < offsets ? floor : offsets;
 }
@@ -22,7 +31,7 @@ static int64_t lag_from_lease_queue(const struct broker_subscription *subscripti
                                     int64_t offsets) {
     const struct lease_queue *queue = lease_queue_of(subscription);
     const uint64_t backlog = broker_subscription_backlog(subscription);
-    const int64_t bound = unacked_offsets_count(subscription, offsets, backlog);
+    const int64_t bound = unacked_offsets_count(subscription, offsets, 0, 0);
     if (!queue || !queue->intake.next_ordinal) return bound;
     const struct lease_table *table = &queue->table;
     uint64_t last = broker_ledger_list_last(managed_ledger_spans(subscription->topic->log));
@@ -32,7 +41,7 @@ static int64_t lag_from_lease_queue(const struct broker_subscription *subscripti
         broker_offsets_count_between(subscription->topic, queue->intake.next_offset, end);
     const uint64_t open = lease_table_count_open(table);
     const int64_t lag = (int64_t)open + rest;
-    const int64_t most = unacked_offsets_count(subscription, offsets, open + unread);
+    const int64_t most = unacked_offsets_count(subscription, offsets, open, table->entry_count);
     return lag < most ? lag : most;
 }
 

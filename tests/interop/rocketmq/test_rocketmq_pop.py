@@ -8,6 +8,8 @@ import unittest
 from dataclasses import dataclass
 
 import pulsar
+from confluent_kafka import TopicPartition
+from confluent_kafka.admin import AdminClient
 
 from tests.interop.listeners.test_pulsar_access import token
 from tests.interop.rocketmq.test_rocketmq_clients import SECURED, permit
@@ -15,7 +17,7 @@ from tests.interop.support.laggards import samples
 from tests.interop.support.regions import introduce, replicate
 from tests.interop.support.rocketmq_servers import RocketBrokers, RocketStandalone
 from tests.interop.support.rocketmq_wire import Message, Wire, encode_batch
-from tests.interop.support.servers import wait_until
+from tests.interop.support.servers import free_ports, wait_until
 
 POP, ACKNOWLEDGE, CHANGE, ASSIGNMENT, SET_MODE, UPDATE_GROUP = 200050, 200051, 200053, 400, 401, 200
 DELETE_GROUP, PROGRESS, RESET = 207, 208, 222
@@ -391,6 +393,19 @@ class KillTest(unittest.TestCase):
             server.start()
 
 
+class DeletedRecordsTest(unittest.TestCase):
+    def test_the_lag_leaves_out_the_messages_below_the_log_start(self):
+        port, = free_ports(1)
+        server = self.enterContext(RocketStandalone([f"kafkaListeners=PLAINTEXT://127.0.0.1:{port}"]))
+        group = Group(self.enterContext(Wire(server.rocketmq_port)), "g", "t")
+        fill(group.wire, "t", 8)
+        group.acknowledge(*group.take(8)[5:7])
+        admin = AdminClient({"bootstrap.servers": f"127.0.0.1:{port}"})
+        for result in admin.delete_records([TopicPartition("t", 0, 4)]).values():
+            result.result()
+        wait_until("it shows", lambda: samples(server.http, "geminga_rocketmq_group_lag_messages", type="pop") == [2])
+
+
 class RegionsTest(unittest.TestCase):
     def test_what_a_group_has_acknowledged_travels(self):
         regions = [self.enterContext(RocketStandalone(name=name)) for name in ("east", "west")]
@@ -416,6 +431,16 @@ class RegionsTest(unittest.TestCase):
             return samples(regions[1].http, f"geminga_rocketmq_group_{name}", type="pop")
         wait_until("the position is sampled", lambda: sampled("offset") == [3])
         self.assertEqual(sampled("lag_messages"), [2], "the passed markers do not count as acknowledged messages")
+
+        for region in regions:
+            region.ask("POST", "namespaces/public/default/replication", [region.name])
+        stats = f"{TOPICS}/t-partition-0/stats"
+        wait_until("replication is off", lambda: not regions[1].ask("GET", stats)["replication"])
+        fill(there.wire, "t", 1)
+        there.acknowledge(*there.take(1))
+        fill(there.wire, "t", 10)
+        there.take(10)
+        wait_until("the markers still do not count", lambda: sampled("lag_messages") == [12])
 
 
 class RightsTest(unittest.TestCase):
