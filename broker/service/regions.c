@@ -134,55 +134,34 @@ static void timeout_fire(struct rt_timer *timer) {
     query_reply(rt_container_of(timer, struct topic_reading, limit), RT_ETIMEDOUT, false);
 }
 
-static rt_err clusters_count(struct rt_bytes policies, const char *key, size_t *count) {
-    json_t *record = NULL;
-    const rt_err err = rt_json_parse(policies, &record, NULL);
-    *count = json_array_size(json_object_get(record, key));
-    json_decref(record);
-    return err;
-}
-
 static void on_topic_policies_read(struct topic_policies_ask *policies, rt_err err) {
-    size_t count = 0;
-    if (!err) err = clusters_count(rt_buf_bytes(&policies->record), "replicationClusters", &count);
+    json_t *record = NULL;
+    if (!err) err = rt_json_parse(rt_buf_bytes(&policies->record), &record, NULL);
+    const bool replicates = json_array_size(json_object_get(record, "replicationClusters")) > 1;
+    json_decref(record);
     rt_buf_fini(&policies->record);
-    topic_reading_end(rt_container_of(policies, struct topic_reading, policies), err, count > 1);
-}
-
-// Of the policies that were read last, only those of __change_events are in memory.
-static void topic_policies_read(struct topic_reading *self) {
-    struct topic_policies *policies = self->service->topics->policies;
-    if (!self->ask || !policies) return topic_reading_end(self, RT_OK, false);
-    self->policies =
-        (struct topic_policies_ask){.done = on_topic_policies_read, .scope = TOPIC_POLICIES_BOTH};
-    if (broker_service_lacks_metadata(self->service))
-        topic_policies_get(policies, self->service->loop, &self->ask->topic, &self->policies);
-    else
-        topic_policies_get_in_force(policies, self->service->loop, &self->ask->topic,
-                                    &self->policies);
+    topic_reading_end(rt_container_of(policies, struct topic_reading, policies), err, replicates);
 }
 
 static void on_topic_namespace_read(struct broker_namespace_wait *wait,
                                     const struct broker_namespace *space, rt_err err) {
     struct topic_reading *self = rt_container_of(wait, struct topic_reading, space);
+    struct topic_policies *policies = self->service->topics->policies;
     if (err) return topic_reading_end(self, err == RT_ENOTFOUND ? RT_OK : err, false);
     if (space->settings.replicates) return topic_reading_end(self, RT_OK, true);
-    topic_policies_read(self);
+    if (!self->ask || !policies) return topic_reading_end(self, RT_OK, false);
+    self->policies.done = on_topic_policies_read;
+    topic_policies_get_in_force(policies, self->service->loop, &self->ask->topic, &self->policies);
 }
 
 static void topic_reading_start(struct rt_task *task) {
     struct topic_reading *self = rt_container_of(task, struct topic_reading, start);
     if (!self->ask || broker_service_is_stopping(self->service))
         return topic_reading_end(self, RT_ECANCELED, false);
-    struct broker_namespaces *spaces = &self->service->topics->spaces;
+    if (broker_service_lacks_metadata(self->service))
+        return topic_reading_end(self, RT_EUNREACHABLE, false);
     const struct broker_name *topic = &self->ask->topic;
-    const struct rt_bytes last = broker_namespace_record(spaces, broker_name_namespace(topic));
-    if (!last.size || !broker_service_lacks_metadata(self->service))
-        return broker_namespace_get(spaces, topic->tenant, topic->space, &self->space);
-    size_t count;
-    const rt_err err = clusters_count(last, "replication_clusters", &count);
-    if (err || count > 1) return topic_reading_end(self, err, count > 1);
-    topic_policies_read(self);
+    broker_namespace_get(&self->service->topics->spaces, topic->tenant, topic->space, &self->space);
 }
 
 void broker_region_ask(struct broker_service *service, struct broker_region_ask *ask) {

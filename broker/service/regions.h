@@ -35,7 +35,7 @@ void broker_region_watch_start(struct broker_region_watch *watch, struct broker_
 void broker_region_watch_end(struct broker_region_watch *watch);  // harmless if it watches nothing
 
 // Asks whether a topic is replicated, by its namespace or by its own policy, without loading it.
-// While the metadata service is unreachable, the policies that were read last count.
+// Fails at once while the metadata service is unreachable, since a policy may be in a record there.
 struct broker_region_ask {
     struct broker_name topic;  // borrowed until `done`
     // Runs in a later turn, within a second. After an error nothing is known.

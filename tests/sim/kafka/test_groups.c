@@ -245,21 +245,33 @@ Test(sim_kafka_groups, a_new_group_is_answered_while_the_metadata_service_is_awa
     end();
 }
 
-// The coordinator knows the policies of single topics, but has never looked this topic up.
-Test(sim_kafka_groups, a_new_group_needs_no_lookup_while_the_metadata_service_is_away) {
-    const struct sim_kafka_partition unknown = {"u", 0};
+// A record in the metadata may replicate the topic, and only a loaded topic knows whether the
+// group's position has arrived. The coordinator has read __change_events for another topic.
+Test(sim_kafka_groups, a_new_group_retries_while_neither_policies_nor_its_topic_can_be_read) {
+    char name[2] = "a";
     begin(1, NULL);
     cr_assert_eq(commit("g", 0), 0);
-    for (unsigned round = 0; round < 2; round++) {
-        const struct proto_kafka_offset_fetch_response *response = SIM_KAFKA_CALL(
-            &client, offset_fetch, 7, sim_kafka_offset_fetch(&client.arena, "g", unknown));
-        cr_assert_eq(response->error_code, 0, "round %u: error %d", round, response->error_code);
-        cr_assert_eq(response->topics->partitions->committed_offset, -1);
-        cluster_pass_ms(3000);
-        if (!round) rt_sim_crash(cluster.world.service.sim_node, RT_SIM_KILL);
-        if (round) rt_sim_start(cluster.world.service.sim_node);
-        cluster_pass_ms(20000);
-    }
+    cluster_pass_ms(3000);
+    for (; !is_coordinated_by_owner(name); name[0]++) cr_assert_lt(name[0], 'z');
+    cr_assert_eq(commit(name, 0), 0);
+    cr_assert_eq(cluster_admin(client.broker, "PUT",
+                               "/admin/v2/persistent/public/default/u/partitions", "1"),
+                 204);
+    const struct proto_kafka_offset_fetch_request *request =
+        sim_kafka_offset_fetch(&client.arena, name, (struct sim_kafka_partition){"u", 0});
+    cr_assert_eq(SIM_KAFKA_CALL(&client, offset_fetch, 7, request)->error_code, 0);
+    rt_sim_crash(cluster.world.service.sim_node, RT_SIM_KILL);
+    cluster_pass_ms(2000);
+    cr_expect_eq(SIM_KAFKA_CALL(&client, offset_fetch, 7, request)->error_code,
+                 PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    const struct proto_kafka_offset_fetch_request *uncached =
+        sim_kafka_offset_fetch(&client.arena, name, (struct sim_kafka_partition){"v", 0});
+    cr_expect_eq(SIM_KAFKA_CALL(&client, offset_fetch, 7, uncached)->error_code,
+                 PROTO_KAFKA_COORDINATOR_LOAD_IN_PROGRESS);
+    rt_sim_start(cluster.world.service.sim_node);
+    cluster_pass_ms(20000);
+    sim_kafka_find_coordinator(&client, SIM_KAFKA_OF_GROUP, name);
+    cr_expect_eq(SIM_KAFKA_CALL(&client, offset_fetch, 7, request)->error_code, 0);
     end();
 }
 

@@ -133,14 +133,10 @@ static void topic_find(struct filling *self) {
 
 // CHOOSING THE TOPIC
 
-// Whether the topic may be a restored one. While the metadata service is unreachable, an uncached
-// topic counts as not restored, since a lookup would fail for each new group. A restore commits its
-// groups' offsets, so they depend on the mirrors only until it has ended.
 static bool topic_may_be_restored(const struct filling *self) {
-    struct kafka_server *server = self->request->server;
     const struct kafka_topic *cached =
-        kafka_directory_peek(server, self->request->conn->space, self->topic->name);
-    return cached ? cached->is_restored : !broker_service_lacks_metadata(server->service);
+        kafka_directory_peek(self->request->server, self->request->conn->space, self->topic->name);
+    return !cached || cached->is_restored;
 }
 
 static void on_replication_policy_read(struct broker_region_ask *ask, rt_err err) {
