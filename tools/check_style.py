@@ -84,6 +84,8 @@ RETRY_CONSTANT = re.compile(
     rf"\b(?P<name>(\w+_)?({'|'.join(RETRY_WORDS)})_(\w+_)?(MS|NS|S)(_MIN|_MAX)?)\b"
     r"|\bstruct rt_backoff( \w+ = |\))\{(\.first_ms = )?\d")
 NO_RETRY_CONSTANTS = words("BACKUP_PAUSE_MAX_MS RETRY_DUE_MAX_MS")
+# A warning whose format has only arguments in front of its first key=value pair
+WORDLESS_WARNING = re.compile(r'\brt_log_(warn|error)\([^,;]*,\s*"(%[^\s"=]* ?)+(",|\w+=)')
 
 CALL = re.compile(r"(?<![\w.>])([A-Za-z_]\w*)\s*\(")
 # The same in the reversed text, where a search skips from one parenthesis to the next.
@@ -191,6 +193,14 @@ def check_retry_constants(source, report):
             report.error(source.path, source.line_of(match.start()),
                          "a private retry constant: use a policy of runtime/backoff.h, or name "
                          "what it is, such as an interval or a timeout")
+
+
+def check_warnings(source, report):
+    if source.is_test:
+        return
+    for match in matches(WORDLESS_WARNING, source.text, "rt_log_"):
+        report.error(source.path, source.line_of(match.start()),
+                     "a warning without fixed words: put them into its format, which labels its metric")
 
 
 def check_protocol_names(source, report):
@@ -381,6 +391,7 @@ def check_content(source, report):
     check_private_words(source, report)
     check_polls(source, report)
     check_retry_constants(source, report)
+    check_warnings(source, report)
     check_protocol_names(source, report)
     check_layout(source, report)
     check_guard(source, report)

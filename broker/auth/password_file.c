@@ -90,11 +90,14 @@ static void users_distribute(struct rt_task *task) {
 
 static void on_file_read(struct rt_work *work) {
     struct broker_password_file *file = rt_container_of(work, struct broker_password_file, work);
-    if (file->refusal.text[0])
-        rt_log_warn("broker", "%s why=\"%s\"",
-                    file->fresh ? "the password file has wrong lines, whose users stay as they were"
-                                : "the password file is refused, and its former users stay",
-                    file->refusal.text);
+    const char *why = file->refusal.text;
+    if (why[0] && file->fresh)
+        rt_log_warn("broker",
+                    "the password file has wrong lines, whose users stay as they were why=\"%s\"",
+                    why);
+    else if (why[0])
+        rt_log_warn("broker", "the password file is refused, and its former users stay why=\"%s\"",
+                    why);
     if (!file->fresh || file->is_stopping) return file_poll_end(file);
     rt_post(file->machine->loops[file->machine->loop_count - 1], &file->visit);
 }

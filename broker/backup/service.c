@@ -193,7 +193,7 @@ static void on_run_ended(struct backup_host *host, rt_err err, json_t *result) {
                     " pause_ms=%" PRIu64,
                     to, number_of(result, "id"), number_of(result, "uploadedBytes"),
                     number_of(result, "pauseMs"));
-    if (warning[0]) rt_log_warn("backup", "%s", warning);
+    if (warning[0]) rt_log_warn("backup", "a backup has a warning: %s", warning);
     if (self->is_at_own_place) attempt_record(self, err, rt_json_text_of(result, "error"));
     if (self->is_at_own_place && err) retry_later(self);
     if (self->is_at_own_place && !err) self->failures = 0;

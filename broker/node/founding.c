@@ -65,7 +65,7 @@ static void on_release_read(struct meta_record_op *op, rt_err err) {
     struct broker_founding *founding = rt_container_of(op, struct broker_founding, op);
     const char *line = (const char *)founding->config->process.changed_defaults->data;
     for (; err && *line; line = strchr(line, '\n') + 1)
-        rt_log_warn("config", "%.*s", (int)strcspn(line, "\n"), line);
+        rt_log_warn("config", "%.*s (changed default)", (int)strcspn(line, "\n"), line);
     founding_end(founding, RT_OK, NULL);
 }
 

@@ -4,6 +4,9 @@
 #include "broker/storage/log/pages/pages.h"
 #include "broker/storage/log/pages/walk.h"
 
+#define PROBLEM_FORMAT \
+    "the standby cannot read offloaded ledgers (%s). Give its brokers access to the offload store"
+
 enum { INTERVAL_S = 15, FAILURES_SHOWN = 2 };
 
 // Returns the id of the newest offloaded ledger in a topic's record, or -1 if there is none.
@@ -40,11 +43,8 @@ static void on_offload_probe_done(struct standby_pair *pair, enum standby_probe_
         result == STANDBY_PROBE_FAILED && standby_leads_following(pair) ? self->failures + 1 : 0;
     self->problem.text[0] = '\0';
     if (self->failures < FAILURES_SHOWN) return;
-    rt_why_write(&self->problem,
-                 "the standby cannot read offloaded ledgers (%s). Give its brokers access to the "
-                 "offload store",
-                 why);
-    if (self->failures == FAILURES_SHOWN) rt_log_warn("standby", "%s", self->problem.text);
+    rt_why_write(&self->problem, PROBLEM_FORMAT, why);
+    if (self->failures == FAILURES_SHOWN) rt_log_warn("standby", PROBLEM_FORMAT, why);
 }
 
 void standby_probe_review(struct standby_pair *pair) {

@@ -184,7 +184,7 @@ static void next_server_close(struct rt_http_closing *closing) {
 static void shutdown_begin(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     rt_task_init(&p->closed, on_all_closed, "autorecovery.closed");
-    cli_process_limit_stop(base, STOP_MS, "stopped before the current operation was complete");
+    cli_process_limit_stop(base, STOP_MS, "the current operation was complete");
     next_server_close(&p->http_closing);
 }
 

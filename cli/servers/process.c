@@ -35,7 +35,8 @@ bool cli_process_fail(struct cli_process *process) {
 
 static void on_stop_limit(struct rt_timer *timer) {
     struct cli_process *process = rt_container_of(timer, struct cli_process, stop_limit);
-    if (process->stop_warning) rt_log_warn(process->name, "%s", process->stop_warning);
+    if (process->stop_warning)
+        rt_log_warn(process->name, "stopped before %s", process->stop_warning);
     cli_process_end(process, false);
 }
 

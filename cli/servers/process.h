@@ -55,8 +55,8 @@ void cli_process_on_signal(struct rt_signals *signals, int number);  // logs it,
 // Stops in a later turn, with the exit status of a failure, so that a supervisor (systemd,
 // Kubernetes) notices. Returns false if the process has failed before.
 bool cli_process_fail(struct cli_process *process);
-// Ends the process after this time although the server is not closed. Logs `warning` then, unless
-// it is NULL.
+// Ends the process after this time although the server is not closed. Logs "stopped before" and
+// `warning` then, unless that is NULL.
 void cli_process_limit_stop(struct cli_process *process, uint64_t ms, const char *warning);
 // Lets cli_process_wait return. Only the first call counts.
 void cli_process_end(struct cli_process *process, bool is_closed);

@@ -37,7 +37,7 @@ static void on_server_closed(struct rt_task *task) {
 static void stop(struct cli_process *base) {
     struct process *p = rt_container_of(base, struct process, base);
     cli_process_limit_stop(base, p->config->shutdown_ms + CLOSING_SPARE_MS,
-                           "stopped before everything was closed");
+                           "everything was closed");
     rt_task_init(&p->closed, on_server_closed, "server.closed");
     p->server->close(p->state, &p->closed);
 }

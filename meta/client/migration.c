@@ -72,9 +72,7 @@ static void ready_notify(struct meta_migration *migration) {
 
 // Retries later, except after RT_EACCESS: a server that is not allowed to register still sees the
 // state, and stops when a migration starts.
-static void failure_handle(struct meta_migration *migration, const char *what, rt_err err) {
-    rt_log_warn("migration", "%s path=%s err=%s", what, (const char *)STATE_PATH.data,
-                rt_err_name(err));
+static void failure_handle(struct meta_migration *migration, rt_err err) {
     if (err == RT_EACCESS)
         ready_notify(migration);
     else
@@ -89,11 +87,11 @@ static void on_participant_node_created(struct meta_record_op *op, rt_err err) {
     if (close_continue(migration)) return;
     if (migration->looks_again) return state_read(migration);
     if (err == RT_EEXIST) return migration_join(migration);  // with another name
-    if (err)
-        failure_handle(migration, "this server cannot take part in migrations of the metadata",
-                       err);
-    else
-        ready_notify(migration);
+    if (!err) return ready_notify(migration);
+    rt_log_warn("migration",
+                "this server cannot take part in migrations of the metadata path=%s err=%s",
+                (const char *)STATE_PATH.data, rt_err_name(err));
+    failure_handle(migration, err);
 }
 
 // The node of an earlier session may still exist, so each node gets a random name.
@@ -118,8 +116,11 @@ static void on_state_read(struct meta_record_op *op, rt_err err) {
                  rt_err_text(err));
         return problem_notify(migration, text);
     }
-    if (err && err != RT_ENOTFOUND)
-        return failure_handle(migration, "the state of a metadata migration cannot be read", err);
+    if (err && err != RT_ENOTFOUND) {
+        rt_log_warn("migration", "the state of a metadata migration cannot be read path=%s err=%s",
+                    (const char *)STATE_PATH.data, rt_err_name(err));
+        return failure_handle(migration, err);
+    }
     struct rt_bytes phase = {0};
     if (!err) phase = state_json_field(migration, "phase");
     if (!err && !may_write(phase))

@@ -387,6 +387,14 @@ class Style(Tree):
                 self.assert_violation("broker/a.c", f"enum {{ {name} = 250 }};\n", 1, "is a poll")
         self.assert_clean("broker/a.c", "enum { CHECK_MS = 1000, DISK_CHECK_MS = 60 * 1000 };\n")
 
+    def test_warning_has_fixed_words(self):
+        body = 'void f(void) {{\n    rt_log_warn("a", "{}", b, c);\n}}\n'
+        for text in ("%s", "%.*s", "%s %s", "%s err=%s"):
+            with self.subTest(text=text):
+                self.assert_violation("broker/a.c", body.format(text), 2, "without fixed words")
+        for text in ("%s has failed err=%s", "a backup has failed: %s"):
+            self.assert_clean("broker/a.c", body.format(text))
+
     def test_banned_everywhere(self):
         for call in ("strcpy(a, b)", "strcat(a, b)", "sprintf(a, b)", "vsprintf(a, b, c)",
                      "gets(a)", "strtok(a, b)", "alloca(4)", "setjmp(a)", "strncpy(a, b, 1)"):

@@ -57,7 +57,11 @@ static void lost_range_report(const struct bookie_loss_report *report, int64_t f
     rt_buf_print(&text, "%s ledger=%" PRId64 " first=%" PRId64, what, entries.ledger, first);
     if (is_certain) rt_buf_print(&text, " last=%" PRId64, last);
     ledger_labels_append(report->metadata, &text);
-    rt_log_error("bookie", "%s", (const char *)text.data);
+    const char *values = (const char *)text.data + strlen(what) + 1;
+    if (is_certain)
+        rt_log_error("bookie", "entries are lost %s", values);
+    else
+        rt_log_error("bookie", "later entries, if there were any, are lost %s", values);
     rt_damage_report_entries(report->options->damage, RT_DAMAGE_LOST, entries,
                              "%s: this bookie had the only replica", what);
     report->options->events->lost(report->options->events, (const char *)text.data);

@@ -62,7 +62,7 @@ static void on_options_stored(struct admin_call *call, rt_err err) {
                               "The backups in %s are no longer pruned. Keep their key for as long "
                               "as you keep them.",
                               former);
-        rt_log_warn("backup", "%s", note);
+        rt_log_warn("backup", "the place of backups has changed: %s", note);
     }
     admin_reply_text(call, 200, stores_call_of(call)->explains ? note : "");
 }

@@ -68,7 +68,8 @@ static void forward_start(struct admin_call *call) {
 
 void admin_workers_warn(const struct broker_config *config) {
     struct rt_why why = {{0}};
-    if (broker_worker_check(config, &why)) rt_log_warn("admin", "%s", why.text);
+    if (broker_worker_check(config, &why))
+        rt_log_warn("admin", "no function worker is set: %s", why.text);
 }
 
 #define FORWARDED(path, text) \

@@ -23,10 +23,12 @@ static void topic_loss_report(struct rt_task *task) {
 void managed_topic_lost(struct managed_ledger *ledger, rt_err err) {
     if (ledger->lost) return;
     ledger->lost = err;
-    rt_log_warn("managed", "%s topic=%s err=%s",
-                err == RT_ETOOBIG ? "a pending entry is above the limit of a bookie now"
-                                  : "another broker owns the topic now",
-                ledger->name, rt_err_name(err));
+    if (err == RT_ETOOBIG)
+        rt_log_warn("managed", "a pending entry is above the limit of a bookie now topic=%s err=%s",
+                    ledger->name, rt_err_name(err));
+    else
+        rt_log_warn("managed", "another broker owns the topic now topic=%s err=%s", ledger->name,
+                    rt_err_name(err));
     ledger->is_losing = true;
     struct losing *losing = RT_NEW(struct losing);
     losing->ledger = ledger;

@@ -2,8 +2,6 @@
 #include "broker/listeners/mqtt/shard/internal.h"
 #include "runtime/machine.h"
 
-enum { LOGGED_CLIENT_MAX = 200 };
-
 uint64_t mqtt_engine_wall_ms(struct mqtt_engine *engine) {
     const struct rt_loop *loop = engine->shard->loop;
     if (engine->wall_turn_ns != rt_loop_now(loop)) {
@@ -161,18 +159,6 @@ bool mqtt_space_has_rules(const struct mqtt_served_space *served) {
 }
 
 // REPORTING
-
-void mqtt_session_warn_unthrottled(const struct mqtt_session *session, const char *event) {
-    const struct mqtt_space *space = session->space;
-    rt_log_warn(MQTT_LISTENER, "%s namespace=%.*s client=%.*s", event, (int)space->name.size,
-                space->name.data, (int)mqtt_lesser(session->client_size, LOGGED_CLIENT_MAX),
-                session->client);
-}
-
-void mqtt_session_warn(const struct mqtt_session *session, const char *event) {
-    if (rt_log_allows(&session->space->served->engine->log_limit, MQTT_LISTENER))
-        mqtt_session_warn_unthrottled(session, event);
-}
 
 void mqtt_session_record_full(const struct mqtt_session *session) {
     struct mqtt_engine *engine = session->space->served->engine;

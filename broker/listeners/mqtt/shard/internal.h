@@ -15,6 +15,9 @@
 #include "broker/service/regions.h"
 #include "broker/service/tenants/connections.h"
 #include "broker/types/unreplicated_state.h"
+#include "runtime/log.h"
+
+enum { MQTT_LOGGED_CLIENT_MAX = 200 };
 
 // The state of the part MQTT_PART_SESSIONS: the stored sessions, and everything that serves them.
 // An overflow is a session whose inbox was found full, with its number of messages at that time.
@@ -191,9 +194,17 @@ void mqtt_space_wake(struct mqtt_served_space *served);
 void mqtt_session_review_owner(struct mqtt_session *session);
 void mqtt_session_record_full(const struct mqtt_session *session);
 void mqtt_session_count_drop(struct mqtt_session *session, enum mqtt_drop reason);
-void mqtt_session_warn(const struct mqtt_session *session, const char *event);
+// `event` is a literal, since the format of a warning labels its metric.
+#define mqtt_session_warn(session, event)                                       \
+    (rt_log_allows(&(session)->space->served->engine->log_limit, MQTT_LISTENER) \
+         ? mqtt_session_warn_unthrottled(session, event)                        \
+         : (void)0)
 // Logs without the rate limit, for a loss of which only this line tells the session.
-void mqtt_session_warn_unthrottled(const struct mqtt_session *session, const char *event);
+#define mqtt_session_warn_unthrottled(session, event)                             \
+    rt_log_warn(MQTT_LISTENER, event " namespace=%.*s client=%.*s",               \
+                (int)(session)->space->name.size, (session)->space->name.data,    \
+                (int)mqtt_lesser((session)->client_size, MQTT_LOGGED_CLIENT_MAX), \
+                (session)->client)
 void mqtt_attachment_send_stamp(const struct mqtt_attachment *conn);
 void mqtt_attachment_wake(struct mqtt_attachment *conn);
 void mqtt_attachment_await_namespace(struct mqtt_attachment *conn);

@@ -20,10 +20,12 @@ static struct mqtt_session *evictable_find(const struct mqtt_served_space *serve
 }
 
 static void session_evict(struct mqtt_served_space *served, struct mqtt_session *session) {
-    mqtt_session_warn_unthrottled(session,
-                                  served->inboxes_are_full
-                                      ? "full session was ended: the tenant's memory is used up"
-                                      : "full session was ended at geminga.mqttInboxQuotaBytes");
+    if (served->inboxes_are_full)
+        mqtt_session_warn_unthrottled(session,
+                                      "full session was ended: the tenant's memory is used up");
+    else
+        mqtt_session_warn_unthrottled(session,
+                                      "full session was ended at geminga.mqttInboxQuotaBytes");
     served->traffic.dropped += session->inbox.count;
     mqtt_count(served->engine->server, MQTT_STATISTIC_DROPPED_FULL, session->inbox.count);
     mqtt_session_end(served->engine, session, PROTO_MQTT_QUOTA_EXCEEDED);
