@@ -106,7 +106,10 @@ uint64_t broker_features_next(const struct broker_subscription *subscription, ui
 
 // Whether an entry that was read is to be dispatched. A read may also return entries that are
 // acknowledged, delayed, or not to be delivered again.
-static bool is_wanted(const struct broker_subscription *subscription, uint64_t ordinal) {
+static bool is_wanted(const struct broker_subscription *subscription,
+                      const struct managed_entry *entry) {
+    const uint64_t ordinal = entry->ordinal;
+    if (subscription->place && broker_place_has_acked(subscription, entry->position)) return false;
     // With readCompacted, trimming the log acknowledges entries that are still to be delivered.
     if (subscription->place &&
         ordinal <= broker_ledger_list_first(managed_ledger_spans(subscription->topic->log)))
@@ -219,7 +222,7 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     const struct broker_acks *acks = broker_subscription_acks(subscription);
     struct broker_entry_facts facts;
     struct broker_consumer *consumer = NULL;
-    if (!is_wanted(subscription, entry->ordinal)) return dispatched(subscription, entry, false);
+    if (!is_wanted(subscription, entry)) return dispatched(subscription, entry, false);
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     if (facts.needs_conversion && !conversion_prepare(subscription, &facts)) return false;
     bool is_message = !err && !facts.is_marker;

@@ -1,19 +1,13 @@
 #include "broker/topic/place.h"
 
-#include <stdlib.h>
 #include <string.h>
 
+#include "broker/storage/log/cursor_positions.h"
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/topic.h"
-
-enum { ENTRIES_MAX = 1 << 16 };
 
 #define LEDGER_NUMBER RT_BYTES_LITERAL("geminga.compactedStartLedger")
 #define ENTRY_NUMBER RT_BYTES_LITERAL("geminga.compactedStartEntry")
-
-struct broker_place_entry {
-    struct proto_ml_position position;
-    bool is_acked;
-};
 
 static const struct broker_ledger_list *ledger_list_of(
     const struct broker_subscription *subscription) {
@@ -86,25 +80,19 @@ void broker_place_load(struct broker_subscription *subscription) {
 }
 
 void broker_place_free(struct broker_place *place) {
-    if (place) rt_free(place->entries);
     rt_free(place);
 }
 
 void broker_place_remove(struct broker_subscription *subscription) {
-    if (is_stored_in_cursor(subscription)) start_position_store(subscription->cursor, NULL);
+    if (is_stored_in_cursor(subscription)) {
+        start_position_store(subscription->cursor, NULL);
+        managed_cursor_positions_clear(subscription->cursor);
+    }
     broker_place_free(subscription->place);
     subscription->place = NULL;
 }
 
 // MOVING
-
-static void dispatched_entries_clear(struct broker_place *place) {
-    rt_free(place->entries);
-    place->entries = NULL;
-    place->first = place->count = place->capacity = 0;
-    place->has_untracked = false;
-    place->next = place->passed = place->start;
-}
 
 // A durable subscription's start is capped at the end of the log, so it gets all later entries.
 void broker_subscription_begin_at(struct broker_subscription *subscription,
@@ -115,14 +103,20 @@ void broker_subscription_begin_at(struct broker_subscription *subscription,
     if (is_stored_in_cursor(subscription) && spans->count &&
         broker_position_compare(start, end) > 0)
         start = end;
-    start_position_set(subscription, start);
-    dispatched_entries_clear(subscription->place);
+    *subscription->place = (struct broker_place){.next = start, .start = start, .passed = start};
+    if (!is_stored_in_cursor(subscription)) return;
+    start_position_store(subscription->cursor, &start);
+    managed_cursor_positions_clear(subscription->cursor);
 }
 
 void broker_place_follow_mark(struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
-    if (subscription->place && done > broker_ledger_list_first(ledger_list_of(subscription)))
-        start_position_set(subscription, position_after_mark(subscription));
+    if (!subscription->place || done <= broker_ledger_list_first(ledger_list_of(subscription)))
+        return;
+    // A stored start may have advanced over positions that are not in the log.
+    if (is_stored_in_cursor(subscription) && subscription->place->start.ledger != INT64_MAX)
+        return start_position_raise(subscription, position_after_mark(subscription));
+    start_position_set(subscription, position_after_mark(subscription));
 }
 
 void broker_place_reset(struct broker_subscription *subscription) {
@@ -164,63 +158,56 @@ bool broker_place_is_before_log(const struct broker_subscription *subscription) 
 }
 
 // Moves the start up to the mark-delete position if that entry is still in the log. Does not move
-// it while compacted entries from before the log still need acknowledging.
+// it while compacted entries from before the log, or from a gap in it, may need acknowledging.
 static void start_follow_mark_within_log(struct broker_subscription *subscription) {
     const struct broker_ledger_list *spans = ledger_list_of(subscription);
     if (!is_stored_in_cursor(subscription)) return broker_place_follow_mark(subscription);
-    if (!broker_place_is_before_log(subscription) &&
-        broker_subscription_acks(subscription)->done > broker_ledger_list_first(spans))
-        start_position_raise(subscription, position_after_mark(subscription));
+    const struct proto_ml_position start = subscription->place->start;
+    if (broker_subscription_acks(subscription)->done <= broker_ledger_list_first(spans) ||
+        broker_position_compare(position_after_mark(subscription), start) <= 0 ||
+        broker_place_is_before_log(subscription) ||
+        managed_ledger_has_gap_from(subscription->topic->log, broker_ordinal_upto(spans, start)))
+        return;
+    start_position_set(subscription, position_after_mark(subscription));
 }
 
 void broker_place_rewind(struct broker_subscription *subscription) {
     if (!subscription->place) return;
     start_follow_mark_within_log(subscription);
-    dispatched_entries_clear(subscription->place);
+    subscription->place->next = subscription->place->passed = subscription->place->start;
 }
 
-// DISPATCHED ENTRIES
+// DISPATCHING
 
-static bool is_entry_acked_or_skipped(const struct broker_subscription *subscription,
-                                      const struct broker_place_entry *entry) {
-    if (entry->is_acked || broker_position_compare(entry->position, subscription->place->start) < 0)
-        return true;
-    uint64_t ordinal = broker_ordinal_of(ledger_list_of(subscription), entry->position);
-    return ordinal && broker_acks_has(broker_subscription_acks(subscription), ordinal);
+bool broker_place_has_acked(const struct broker_subscription *subscription,
+                            struct proto_ml_position position) {
+    if (!is_stored_in_cursor(subscription)) return false;
+    if (managed_cursor_positions_have(subscription->cursor, position)) return true;
+    // The start may overtake dispatch. Entries of the log before it are acknowledged by ordinal.
+    const struct proto_ml_position start = subscription->place->start;
+    return start.ledger != INT64_MAX && broker_position_compare(position, start) < 0 &&
+           !broker_ordinal_of(ledger_list_of(subscription), position);
 }
 
-// Acknowledges everything before the first dispatched entry that is not acknowledged.
+// Acknowledges the entries of the log before the first position that is not acknowledged.
 static void start_advance_past_acked(const struct broker_subscription *subscription) {
-    struct broker_place *place = subscription->place;
-    for (; place->count && is_entry_acked_or_skipped(subscription, &place->entries[place->first]);
-         place->count--)
-        place->first++;
-    if (place->has_untracked && broker_position_compare(place->start, place->passed) >= 0)
-        place->has_untracked = false;
-    struct proto_ml_position open = place->has_untracked ? place->untracked : place->passed;
-    if (place->count) open = place->entries[place->first].position;
-    if (broker_position_compare(open, place->start) <= 0) return;
+    const struct proto_ml_position start = subscription->place->start;
+    managed_cursor_positions_keep(subscription->cursor, start);
+    struct proto_ml_position open = managed_cursor_positions_advance(subscription->cursor, start);
+    if (!broker_position_compare(open, start)) return;
     start_position_set(subscription, open);
     open.entry--;
     (void)managed_cursor_ack_upto(subscription->cursor,
                                   broker_ordinal_upto(ledger_list_of(subscription), open));
 }
 
-static void dispatched_entry_add(struct broker_place *place, struct proto_ml_position position) {
-    if (place->count == ENTRIES_MAX) {
-        place->has_untracked = true;
-        place->untracked = position;
-        return;
-    }
-    if (place->first + place->count == place->capacity) {
-        if (place->count)
-            memmove(place->entries, place->entries + place->first,
-                    place->count * sizeof(*place->entries));
-        place->first = 0;
-        place->capacity = 2 * place->count + 16;
-        place->entries = rt_realloc(place->entries, place->capacity * sizeof(*place->entries));
-    }
-    place->entries[place->first + place->count++] = (struct broker_place_entry){position, false};
+// Acknowledges the positions from `first` to before `end`.
+static void positions_ack(const struct broker_subscription *subscription,
+                          struct proto_ml_position first, struct proto_ml_position end) {
+    managed_cursor_positions_keep(subscription->cursor, subscription->place->start);
+    if (broker_position_compare(first, end) >= 0) return;
+    managed_cursor_positions_add(subscription->cursor, first, end);
+    start_advance_past_acked(subscription);
 }
 
 void broker_place_passed(const struct broker_subscription *subscription,
@@ -228,8 +215,9 @@ void broker_place_passed(const struct broker_subscription *subscription,
     if (!is_stored_in_cursor(subscription) ||
         broker_position_compare(last, subscription->place->passed) < 0)
         return;
+    const struct proto_ml_position first = subscription->place->passed;
     subscription->place->passed = broker_position_next(last);
-    start_advance_past_acked(subscription);
+    positions_ack(subscription, first, subscription->place->passed);
 }
 
 void broker_place_dispatched(struct broker_subscription *subscription,
@@ -238,40 +226,31 @@ void broker_place_dispatched(struct broker_subscription *subscription,
     if (!is_stored_in_cursor(subscription)) return;
     if (place->start.ledger == INT64_MAX)  // it began at the end of a log without ledgers
         start_position_set(subscription, position_after_mark(subscription));
-    if (is_owed && !place->has_untracked &&
-        broker_position_compare(entry->position, place->passed) >= 0)
-        dispatched_entry_add(place, entry->position);
-    broker_place_passed(subscription, entry->position);
+    if (!is_owed) return broker_place_passed(subscription, entry->position);
+    if (broker_position_compare(entry->position, place->passed) < 0) return;
+    const struct proto_ml_position first = place->passed;
+    place->passed = broker_position_next(entry->position);
+    positions_ack(subscription, first, entry->position);
 }
 
 // ACKNOWLEDGING
 
 void broker_place_update(struct broker_subscription *subscription) {
     if (!subscription->place) return;
-    start_follow_mark_within_log(subscription);
     if (is_stored_in_cursor(subscription)) start_advance_past_acked(subscription);
-}
-
-static int entry_position_compare(const void *position, const void *entry) {
-    return broker_position_compare(*(const struct proto_ml_position *)position,
-                                   ((const struct broker_place_entry *)entry)->position);
+    start_follow_mark_within_log(subscription);
 }
 
 void broker_place_ack(struct broker_subscription *subscription, struct proto_ml_position position,
                       bool is_cumulative) {
     const struct broker_ledger_list *spans = ledger_list_of(subscription);
-    struct broker_place *place = subscription->place;
-    if (!place) return;
-    if (is_cumulative) {
-        struct proto_ml_position last = broker_ledger_list_end(spans);
-        if (spans->count && broker_position_compare(position, last) > 0) position = last;
-        if (position.entry < INT64_MAX)
-            start_position_raise(subscription, broker_position_next(position));
-    } else if (place->count) {
-        struct broker_place_entry *entry =
-            bsearch(&position, place->entries + place->first, place->count, sizeof(*entry),
-                    entry_position_compare);
-        if (entry) entry->is_acked = true;
-    }
+    if (!subscription->place) return;
+    const struct proto_ml_position last = broker_ledger_list_end(spans);
+    const bool is_future = spans->count && broker_position_compare(position, last) > 0;
+    if (is_future) position = last;
+    if (position.entry < INT64_MAX && is_cumulative)
+        start_position_raise(subscription, broker_position_next(position));
+    else if (position.entry < INT64_MAX && !is_future && is_stored_in_cursor(subscription))
+        positions_ack(subscription, position, broker_position_next(position));
     broker_place_update(subscription);
 }

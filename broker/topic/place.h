@@ -3,15 +3,15 @@
 // Originals that were deleted from the log have no ordinals, so the place is a (ledger, entry)
 // position.
 //
-// A durable subscription stores `start` with the position of its cursor. It also remembers its
-// dispatched entries. Everything before the first unacknowledged one counts as acknowledged, since
-// it was either acknowledged or compacted away.
+// A durable subscription stores `start` with the position of its cursor. The cursor also keeps the
+// later positions that were acknowledged, or that dispatch has passed because a compaction had
+// removed them (broker/storage/log/cursor_positions.h). `start` advances over them.
 //
 // Loop: the topic's.
 #ifndef GEMINGA_BROKER_TOPIC_PLACE_H
 #define GEMINGA_BROKER_TOPIC_PLACE_H
 
-#include "proto/pulsar/managed_ledger.h"
+#include "broker/storage/log/position.h"
 
 struct broker_subscription;
 struct managed_entry;
@@ -19,14 +19,8 @@ struct managed_entry;
 struct broker_place {
     struct proto_ml_position next;   // the first position that was not dispatched yet
     struct proto_ml_position start;  // the first one that is not acknowledged
-
-    struct proto_ml_position
-        passed;  // private from here; all before it were dispatched or left out
-    // `entries` was full, so dispatched entries from this position on are not in it.
-    struct proto_ml_position untracked;
-    bool has_untracked;
-    struct broker_place_entry *entries;  // dispatched, in order, from index `first` on
-    size_t first, count, capacity;
+    // Private. All positions before it were dispatched or left out.
+    struct proto_ml_position passed;
 };
 
 // Gives a durable subscription the place that its cursor has stored, if any.
@@ -44,6 +38,10 @@ bool broker_place_skip(struct broker_subscription *subscription, bool is_all);
 // Whether a durable subscription may have to acknowledge compacted entries that were trimmed from
 // the log.
 bool broker_place_is_before_log(const struct broker_subscription *subscription);
+
+// Whether a durable subscription has acknowledged the entry, which may be gone from the log.
+bool broker_place_has_acked(const struct broker_subscription *subscription,
+                            struct proto_ml_position position);
 
 // The following functions do nothing for a subscription without a place. broker_place_rewind
 // restarts dispatch at the first position that is not acknowledged.
@@ -66,15 +64,5 @@ void broker_place_ack(struct broker_subscription *subscription, struct proto_ml_
                       bool is_cumulative);
 
 #define BROKER_POSITION_LATEST ((struct proto_ml_position){INT64_MAX, 0})
-
-static inline int broker_position_compare(struct proto_ml_position a, struct proto_ml_position b) {
-    if (a.ledger != b.ledger) return a.ledger < b.ledger ? -1 : 1;
-    return (a.entry > b.entry) - (a.entry < b.entry);
-}
-
-static inline struct proto_ml_position broker_position_next(struct proto_ml_position position) {
-    position.entry++;
-    return position;
-}
 
 #endif

@@ -3,6 +3,7 @@
 #include <criterion/criterion.h>
 #include <string.h>
 
+#include "broker/storage/log/thinning.h"
 #include "tests/lib/seeds.h"
 #include "tests/sim/compaction/world.h"
 
@@ -15,6 +16,12 @@ static struct broker_consumer reader;
 static bool is_stuck, pauses;
 static struct proto_ml_position last;
 static unsigned seen[COMPACTED_KEYS], received;
+
+enum { MESSAGES_MAX = 2000 };
+static struct message {
+    struct proto_ml_position position;
+    bool is_held, is_acked;  // held: it was delivered on the present connection
+} messages[MESSAGES_MAX];    // by value
 
 static void step(bool is_done) {
     cr_assert(!rt_sim_failed(world.base.sim), "%s", rt_sim_failure(world.base.sim));
@@ -38,6 +45,9 @@ static void deliver(struct broker_consumer *consumer, const struct broker_delive
     last = position;
     received++;
     seen[number_of(delivery->facts->partition_key)] = number_of(delivery->facts->parts.payload);
+    const unsigned value = (unsigned)delivery->facts->sequence;  // also of a tombstone
+    cr_assert(!messages[value].is_acked, "%u was acknowledged", value);
+    messages[value] = (struct message){position, .is_held = true};
     if (pauses && !chance(3)) broker_consumer_ack_upto(consumer, &id);
     is_stuck = pauses && !chance(5);
 }
@@ -89,6 +99,8 @@ static void go_on(struct rt_task *task) {
 static void reader_begin(uint64_t seed) {
     compacted_world_open(&world, seed, replay);
     memset(seen, 0, sizeof(seen));
+    memset(messages, 0, sizeof(messages));
+    reader.subscription = NULL;
     last = (struct proto_ml_position){-1, -1};
     received = 0;
     is_stuck = pauses = false;
@@ -161,17 +173,21 @@ static void table_create(struct rt_task *task) {
                            &world.wait);
 }
 
-static void on_skip_stored(struct managed_op *op, rt_err err) {
+static void on_table_stored(struct managed_op *op, rt_err err) {
     (void)op;
     cr_assert_eq(err, RT_OK);
     world.is_over = true;
 }
 
-static void table_skip(struct rt_task *task) {
+static void table_store(struct rt_task *task) {
     static struct managed_op op;
     (void)task;
+    managed_cursor_flush(table()->cursor, &op, on_table_stored);
+}
+
+static void table_skip(struct rt_task *task) {
     (void)broker_subscription_skip(table(), UINT64_MAX);
-    managed_cursor_flush(table()->cursor, &op, on_skip_stored);
+    table_store(task);
 }
 
 static void table_join(struct rt_task *task) {
@@ -240,4 +256,205 @@ Test(sim_compaction, a_reset_to_the_first_entry_of_the_log_undoes_a_skip) {
     rt_sim_run_for(world.base.sim, RT_NS_PER_S);
     cr_expect_eq(received, LATER, "%u", received);
     rt_sim_free(world.base.sim);
+}
+
+// INDIVIDUAL ACKNOWLEDGEMENTS. `deliver` fails at a message that was acknowledged.
+
+static unsigned spared;  // the value that table_ack leaves unacknowledged
+static bool acks_some;
+
+static void table_ack(struct rt_task *task) {
+    for (unsigned value = 0; value <= world.last; value++) {
+        struct message *message = &messages[value];
+        if (!message->is_held || value == spared || (acks_some && chance(2))) continue;
+        broker_consumer_ack(&reader, &(struct broker_entry_id){.position = message->position});
+        message->is_held = false;
+        message->is_acked = true;
+    }
+    table_store(task);
+}
+
+static void table_rejoin(struct rt_task *task) {
+    broker_subscription_leave(&reader);
+    for (unsigned value = 0; value <= world.last; value++) messages[value].is_held = false;
+    last = (struct proto_ml_position){-1, -1};
+    received = 0;
+    table_join(task);
+    broker_consumer_flow(&reader, MESSAGES_MAX);
+}
+
+// Fails unless the consumer then holds each key's last value that it has not acknowledged.
+static void table_reconnect(void) {
+    step(compacted_step(table_rejoin));
+    rt_sim_run_for(world.base.sim, 2 * RT_NS_PER_S);
+    for (unsigned key = 0; key < COMPACTED_KEYS; key++) {
+        const unsigned value = world.values[key];
+        cr_assert(!value || messages[value].is_held || messages[value].is_acked, "%u is skipped",
+                  value);
+    }
+}
+
+static void broker_restart(void) {
+    compacted_restart(&world);
+    reader.subscription = NULL;
+}
+
+static void table_seek_to_first(struct rt_task *task) {
+    broker_subscription_leave(&reader);
+    broker_subscription_begin_at(table(), (struct proto_ml_position){0});
+    broker_subscription_reset(table(),
+                              broker_ledger_list_first(managed_ledger_spans(world.topic->log)));
+    memset(messages, 0, sizeof(messages));
+    table_store(task);
+}
+
+// The table holds the compacted messages, whose originals are gone, and spares the first.
+static void trimmed_table_begin(uint64_t seed) {
+    reader_begin(seed);
+    step(compacted_publish(&world, SKIPPED));
+    log_compact_and_trim();
+    step(compacted_step(table_create));
+    table_reconnect();
+    acks_some = false;
+    for (spared = 1; !messages[spared].is_held;) spared++;
+}
+
+static void topic_unload(struct rt_task *task) {
+    (void)task;
+    broker_subscription_leave(&reader);
+    broker_topic_close(world.topic);
+    world.is_over = true;
+}
+
+// After a reconnection, after a crash, and after an unload.
+static void only_spared_expect(void) {
+    table_reconnect();
+    cr_expect_eq(received, 1, "%u", received);
+    broker_restart();
+    table_reconnect();
+    cr_expect_eq(received, 1, "%u", received);
+    step(compacted_step(topic_unload));
+    rt_sim_run_for(world.base.sim, 2 * RT_NS_PER_S);
+    broker_restart();
+    table_reconnect();
+    cr_expect_eq(received, 1, "%u", received);
+    cr_expect(messages[spared].is_held);
+    rt_sim_free(world.base.sim);
+}
+
+Test(sim_compaction, acknowledgements_of_messages_without_originals_last) {
+    trimmed_table_begin(1);
+    step(compacted_step(table_ack));
+    only_spared_expect();
+}
+
+Test(sim_compaction, acknowledgements_outlast_their_originals) {
+    trimmed_table_begin(1);
+    spared = 10;  // no value below replaces it
+    step(compacted_publish(&world, 7));
+    step(compacted_step(go_on));
+    rt_sim_run_for(world.base.sim, RT_NS_PER_S);
+    step(compacted_step(table_ack));
+    log_compact_and_trim();
+    only_spared_expect();
+}
+
+static void table_rejoin_and_ack_spared(struct rt_task *task) {
+    table_rejoin(task);
+    broker_consumer_ack(&reader, &(struct broker_entry_id){.position = messages[spared].position});
+}
+
+Test(sim_compaction, an_acknowledgement_counts_before_its_message_is_dispatched_again) {
+    trimmed_table_begin(1);
+    step(compacted_step(table_ack));
+    step(compacted_step(table_rejoin_and_ack_spared));
+    rt_sim_run_for(world.base.sim, RT_NS_PER_S);
+    cr_expect_eq(received, 0, "%u", received);
+    only_later_messages_expect();
+}
+
+// Acknowledges positions that never had a message, behind the last one.
+static void table_ack_scattered(struct rt_task *task) {
+    for (int64_t i = 0; i < 100000; i++) {
+        const struct broker_entry_id id = {.position = {last.ledger, 100 + 2 * i}};
+        broker_consumer_ack(&reader, &id);
+    }
+    table_ack(task);
+}
+
+// Their state is too large for the cursor's record.
+Test(sim_compaction, the_lowest_acknowledgements_last_if_there_are_too_many) {
+    trimmed_table_begin(1);
+    step(compacted_step(table_ack_scattered));
+    const struct proto_ml_position low = {last.ledger, 100}, high = {last.ledger, 200000};
+    cr_expect(broker_place_has_acked(table(), low) && !broker_place_has_acked(table(), high));
+    only_spared_expect();
+}
+
+static bool is_second_ledger(struct managed_thinning *thinning,
+                             const struct broker_ledger_span *span) {
+    return span->before + span->entries == thinning->last;
+}
+
+static void second_ledger_drop(struct rt_task *task) {
+    static struct managed_thinning thinning = {.last = 14, .is_consumed = is_second_ledger};
+    (void)task;
+    managed_ledger_thin(world.topic->log, &thinning, on_table_stored);
+}
+
+Test(sim_compaction, a_message_from_a_gap_of_the_log_stays_when_its_neighbours_are_acknowledged) {
+    reader_begin(1);
+    step(compacted_step(table_create));
+    step(compacted_publish(&world, 35));
+    step(compacted_compact(&world));
+    step(compacted_step(second_ledger_drop));
+    cr_assert(managed_ledger_last_before_gap(world.topic->log));
+    broker_restart();
+    table_reconnect();
+    const struct broker_ledger_list *spans = managed_ledger_spans(world.topic->log);
+    for (spared = 1; !messages[spared].is_held;) spared++;
+    cr_assert(!broker_ordinal_of(spans, messages[spared].position));
+    acks_some = false;
+    step(compacted_step(table_ack));
+    only_spared_expect();
+}
+
+static void table_step_any(void) {
+    switch (chance(12)) {
+    case 0:
+    case 1: return step(compacted_compact(&world));
+    case 2:
+    case 3: return step(compacted_trim(&world));
+    case 4: return table_reconnect();
+    case 5: broker_restart(); return table_reconnect();
+    case 6:
+        if (!chance(3)) step(compacted_step(table_seek_to_first));
+        if (!chance(3)) broker_restart();
+        return table_reconnect();
+    case 7:
+    case 8:
+        step(compacted_publish(&world, 1 + (unsigned)chance(12)));
+        return step(compacted_step(go_on));
+    default: return step(compacted_step(table_ack));
+    }
+}
+
+Test(sim_compaction, a_table_gets_exactly_what_it_has_not_acknowledged, .timeout = 600,
+     .description = TEST_SEEDED) {
+    struct test_seeds seeds = test_seeds_begin(40, NULL, 0);
+    for (uint64_t seed = 0; test_seeds_next(&seeds, &seed);) {
+        trimmed_table_begin(seed);
+        for (unsigned i = 0; i < 50; i++) {
+            acks_some = chance(2);
+            if (!chance(8)) spared = (unsigned)chance(world.last);
+            table_step_any();
+        }
+        acks_some = false;
+        spared = 0;
+        table_reconnect();
+        step(compacted_step(table_ack));
+        rt_sim_run_for(world.base.sim, RT_NS_PER_S);
+        cr_expect_eq(broker_subscription_backlog(table()), 0);
+        rt_sim_free(world.base.sim);
+    }
 }

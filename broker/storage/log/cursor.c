@@ -1,4 +1,5 @@
 #include "broker/storage/log/cursor_internal.h"
+#include "broker/storage/log/cursor_positions.h"
 #include "broker/storage/log/cursor_purge.h"
 #include "broker/storage/log/record_codec.h"
 
@@ -80,6 +81,7 @@ void managed_cursor_set_position_properties(struct managed_cursor *cursor,
 
 bool managed_cursor_ack(struct managed_cursor *cursor, uint64_t ordinal) {
     bool is_new = broker_acks_add(&cursor->acks, ordinal);
+    if (is_new && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal);
     if (is_new) managed_cursor_changed(cursor);
     return is_new;
 }
@@ -94,12 +96,31 @@ bool managed_cursor_ack_batch(struct managed_cursor *cursor, uint64_t ordinal,
                               const uint64_t *words, size_t word_count) {
     if (broker_acks_has(&cursor->acks, ordinal)) return false;
     managed_cursor_changed(cursor);
-    return broker_acks_add_batch(&cursor->acks, ordinal, words, word_count);
+    bool is_done = broker_acks_add_batch(&cursor->acks, ordinal, words, word_count);
+    if (is_done && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal);
+    return is_done;
 }
 
 void managed_cursor_reset(struct managed_cursor *cursor, uint64_t done) {
     broker_acks_reset(&cursor->acks, done);
+    managed_cursor_positions_free(cursor);
     managed_cursor_changed(cursor);
+}
+
+void managed_cursor_positions_keep(struct managed_cursor *cursor, struct proto_ml_position start) {
+    if (!cursor->positions && managed_cursor_positions_create(cursor, start))
+        managed_cursor_changed(cursor);
+}
+
+void managed_cursor_positions_add(struct managed_cursor *cursor, struct proto_ml_position first,
+                                  struct proto_ml_position end) {
+    managed_cursor_positions_insert(cursor, first, end);
+    managed_cursor_changed(cursor);
+}
+
+void managed_cursor_positions_clear(struct managed_cursor *cursor) {
+    if (cursor->positions) managed_cursor_changed(cursor);
+    managed_cursor_positions_free(cursor);
 }
 
 void managed_cursor_flush(struct managed_cursor *cursor, struct managed_op *op,

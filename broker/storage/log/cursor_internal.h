@@ -34,6 +34,7 @@ struct managed_cursor {
     const char *name;  // points into `path`
     struct managed_cursor_open *opening;
     struct broker_acks acks;
+    struct cursor_positions *positions;  // NULL: it keeps none (cursor_positions.h)
     struct rt_arena property_memory, number_memory;
     const struct proto_ml_property *properties;
     const struct proto_ml_number *numbers;
@@ -88,6 +89,19 @@ rt_err managed_cursor_loss_error(const struct managed_cursor *cursor);
 
 // cursor_open.c
 void managed_cursor_free(struct managed_cursor *cursor);
+
+// cursor_positions.c. These record no change of the state.
+// Begins with the entries from `start` on that are acknowledged. Returns whether there are any.
+bool managed_cursor_positions_create(struct managed_cursor *cursor, struct proto_ml_position start);
+void managed_cursor_positions_insert(struct managed_cursor *cursor, struct proto_ml_position first,
+                                     struct proto_ml_position end);
+void managed_cursor_positions_insert_entry(struct managed_cursor *cursor, uint64_t ordinal);
+void managed_cursor_positions_free(struct managed_cursor *cursor);
+// Appends the lowest ranges that fit into `size_max` bytes to an encoded state.
+void managed_cursor_positions_encode(const struct managed_cursor *cursor, size_t size_max,
+                                     struct rt_writer *w);
+// Replaces the ranges by those in an encoded state. If they are damaged, there are none.
+void managed_cursor_positions_load(struct managed_cursor *cursor, struct rt_bytes state);
 
 // cursor_write.c
 void managed_cursor_write_init(struct managed_cursor *cursor);

@@ -16,6 +16,7 @@ void managed_cursor_free(struct managed_cursor *cursor) {
     rt_timer_cancel(&cursor->write_delay);
     if (cursor->own_ledger) ledger_free(cursor->own_ledger);
     broker_acks_fini(&cursor->acks);
+    managed_cursor_positions_free(cursor);
     rt_arena_fini(&cursor->property_memory);
     rt_arena_fini(&cursor->number_memory);
     managed_cursor_work_end(cursor);
@@ -178,6 +179,7 @@ static void on_last_entry_read(struct ledger_read *read, rt_err err) {
         struct rt_bytes bytes = rt_slice_bytes(read->entries[read->count - 1].payload);
         damage = proto_pb_decode(&proto_ml_acks_message, rt_arena_copy(&cursor->arena, bytes),
                                  &cursor->arena, &acks);
+        if (!damage) managed_cursor_positions_load(cursor, bytes);
     }
     ledger_read_fini(read);
     ledger_free(cursor->own_ledger);
@@ -253,6 +255,7 @@ static rt_err record_apply(struct managed_cursor *cursor, struct rt_bytes data) 
     rt_err err = broker_record_decompress(data, &cursor->arena, &record, &cursor->compression);
     if (!err) err = proto_pb_decode(&proto_ml_cursor_message, record, &cursor->arena, found);
     if (err) return rt_why_set(&cursor->opening->why, RT_ECORRUPT, "cannot decode its record");
+    managed_cursor_positions_load(cursor, record);
     rt_buf_clear(&cursor->bytes);
     rt_buf_append(&cursor->bytes, data);
     cursor->stored = found->cursor_ledger < 0 ? CURSOR_NO_LEDGER : found->cursor_ledger;
@@ -274,6 +277,7 @@ static void on_cursor_record_read(struct meta_record_op *op, rt_err err) {
 
 static void record_read(struct managed_cursor *cursor) {
     broker_acks_fini(&cursor->acks);
+    managed_cursor_positions_free(cursor);
     managed_cursor_work_get_or_create(cursor)->lost = RT_OK;
     rt_arena_clear(&cursor->arena);
     meta_record_read(cursor->context->records, &managed_cursor_work_get_or_create(cursor)->record,

@@ -71,6 +71,7 @@ static void record_encode(struct managed_cursor *cursor, const struct proto_ml_a
         record.property_count = acks->property_count;
     }
     proto_pb_encode(&proto_ml_cursor_message, &record, w);
+    if (cursor->stored == CURSOR_NO_LEDGER) managed_cursor_positions_encode(cursor, SIZE_MAX, w);
     broker_record_compress(&cursor->bytes, &cursor->ledger->options.cursor_record,
                            cursor->compression);
 }
@@ -109,6 +110,8 @@ void managed_cursor_encode(struct managed_cursor *cursor, bool in_record) {
         acks.batch_count /= 2;
     }
     proto_pb_encode(&proto_ml_acks_message, &acks, &w);
+    if (cursor->bytes.size < ENTRY_BYTES_MAX)
+        managed_cursor_positions_encode(cursor, ENTRY_BYTES_MAX - cursor->bytes.size, &w);
 }
 
 // COMPLETION
