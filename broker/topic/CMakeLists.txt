@@ -39,7 +39,10 @@ gem_library(gem_broker_topic
         subscribing.c
         subscription/acknowledging.c
         subscription/active_consumer.c
+        subscription/chunk_index.c
+        subscription/chunk_mark.c
         subscription/consumers.c
+        subscription/deferred_ack.c
         subscription/progress.c
         subscription/redelivery.c
         subscription/mirror.c

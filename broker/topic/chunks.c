@@ -34,13 +34,6 @@ struct broker_loose_group {
     } * items;  // their ordinals ascend
 };
 
-// A complete message that Exclusive or Failover has sent.
-struct broker_sent_message {
-    UT_hash_handle hh;
-    uint32_t count;
-    uint64_t ordinals[];  // they ascend
-};
-
 struct broker_chunk_route {
     struct broker_chunk_key key;
     struct broker_consumer *consumer;
@@ -368,86 +361,9 @@ bool broker_consumer_awaits_chunks(const struct broker_consumer *consumer) {
 
 // EXCLUSIVE AND FAILOVER
 
-static struct broker_sent_message *sent_find(const struct broker_chunking *self, uint64_t first) {
-    struct broker_sent_message *sent = NULL;
-    HASH_FIND(hh, self->sent, &first, sizeof(first), sent);
-    return sent;
-}
-
-static uint64_t sent_last(const struct broker_sent_message *sent) {
-    return sent->ordinals[sent->count - 1];
-}
-
-static void sent_free(struct broker_chunking *self, struct broker_sent_message *sent) {
-    self->sent_chunks -= sent->count;
-    HASH_DEL(self->sent, sent);
-    rt_free(sent);
-}
-
-// Forgets the oldest messages while they are acknowledged or too many.
-static void sent_prune(struct broker_chunking *self) {
-    while (self->sent &&
-           (self->sent_chunks > BROKER_LOOSE_CHUNKS_MAX || is_acked(self, sent_last(self->sent))))
-        sent_free(self, self->sent);
-}
-
-static void sent_add(struct broker_chunking *self, const struct broker_chunked_message *message) {
-    const uint32_t count = message->key.count;
-    if (sent_find(self, message->chunks[0].ordinal)) return;
-    struct broker_sent_message *sent =
-        rt_alloc_zero(1, sizeof(*sent) + count * sizeof(sent->ordinals[0]));
-    sent->count = count;
-    for (uint32_t i = 0; i < count; i++) sent->ordinals[i] = message->chunks[i].ordinal;
-    HASH_ADD_KEYPTR(hh, self->sent, sent->ordinals, sizeof(sent->ordinals[0]), sent);
-    self->sent_chunks += count;
-    sent_prune(self);
-}
-
 void broker_chunking_track_sent_chunk(struct broker_chunking *chunks,
                                       const struct broker_chunk *chunk, uint64_t ordinal) {
-    struct broker_chunked_message *message = message_complete(chunks, chunk, ordinal);
-    if (message) sent_add(chunks, message);
-    rt_free(message);
-}
-
-void broker_chunking_note_rewind(struct broker_subscription *subscription) {
-    struct broker_chunking *self = broker_chunking_of(subscription);
-    if (self && subscription->next > self->rewound_last)
-        self->rewound_last = subscription->next - 1;
-}
-
-// A redelivery makes the chunks of a complete message loose again, so `sent` may know their end.
-static void group_collect_unfinished(const struct broker_chunking *self,
-                                     const struct broker_loose_group *group, uint64_t ordinal,
-                                     struct broker_ordinal_set *spared) {
-    bool is_unfinished = false;
-    for (uint32_t i = 0; i < group->count && group->items[i].ordinal <= ordinal; i++) {
-        const struct loose_chunk *item = &group->items[i];
-        if (is_acked(self, item->ordinal) || (item->until && item->until <= ordinal)) continue;
-        if (!item->index) {
-            const struct broker_sent_message *sent = sent_find(self, item->ordinal);
-            is_unfinished = !sent || sent_last(sent) > ordinal;
-        }
-        if (is_unfinished) (void)broker_ordinal_set_add(spared, item->ordinal);
-    }
-}
-
-void broker_chunking_collect_unfinished(struct broker_subscription *subscription, uint64_t ordinal,
-                                        struct broker_ordinal_set *spared) {
-    struct broker_chunking *self = broker_chunking_of(subscription);
-    if (!self) return;
-    sent_prune(self);
-    for (const struct broker_sent_message *sent = self->sent; sent; sent = sent->hh.next) {
-        if (sent_last(sent) <= ordinal || is_acked(self, sent_last(sent))) continue;
-        for (const uint64_t *at = sent->ordinals; *at <= ordinal; at++) {
-            if (!is_acked(self, *at)) (void)broker_ordinal_set_add(spared, *at);
-        }
-    }
-    // The end of a message may be among entries that only an earlier connection has got. Its first
-    // chunks would then stay for ever.
-    if (ordinal >= subscription->next && ordinal > self->rewound_last) return;
-    for (const struct broker_loose_group *group = self->groups; group; group = group->hh.next)
-        group_collect_unfinished(self, group, ordinal, spared);
+    rt_free(message_complete(chunks, chunk, ordinal));
 }
 
 // NON-PERSISTENT TOPICS
@@ -493,7 +409,6 @@ static void chunks_free(struct broker_chunking *self) {
     assert(!self->entries);
     if (self->reading) self->reading->chunks = NULL;
     HASH_ITER (hh, self->groups, group, next) group_free(self, group);
-    while (self->sent) sent_free(self, self->sent);
     broker_ordinal_set_clear(&self->loose);
     broker_ordinal_set_clear(&self->abandoned);
     rt_timer_cancel(&self->review);

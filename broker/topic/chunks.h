@@ -11,8 +11,7 @@
 // reserves its whole size.
 //
 // Exclusive and Failover send each chunk at once. A durable subscription still notes it as loose
-// until its message is complete, and then remembers the message until it is acknowledged. Other
-// messages may lie between the chunks, and their cumulative acknowledgement must spare them.
+// until its message is complete. For cumulative acknowledgements see chunk_index.h.
 //
 // A loose chunk is acknowledged if no message can need it: it is a duplicate within an acknowledged
 // message, or its message's first chunk is gone. If a message stays incomplete for an hour, its
@@ -71,7 +70,6 @@ struct broker_chunked_message {
 
 struct broker_loose_group;
 struct broker_chunk_route;
-struct broker_sent_message;
 
 typedef void broker_chunk_discard_fn(struct broker_subscription *subscription, uint64_t ordinal);
 
@@ -91,9 +89,6 @@ struct broker_chunking {
     struct broker_loose_group *groups;     // uthash by key, the oldest first
     struct broker_chunked_entry *entries;  // uthash by ordinal
     struct broker_ordinal_set abandoned;   // first chunks that are to be sent alone
-    struct broker_sent_message *sent;      // uthash by first ordinal, the oldest first
-    size_t sent_chunks;                    // of all in `sent`
-    uint64_t rewound_last;                 // how far dispatch had come before a rewind
     struct broker_chunk_route *routes;
     unsigned next_route;
     struct rt_timer review;
@@ -130,12 +125,6 @@ bool broker_chunk_is_spent(const struct broker_subscription *subscription,
 // Notes a chunk that Exclusive or Failover sends.
 void broker_chunking_track_sent_chunk(struct broker_chunking *chunks,
                                       const struct broker_chunk *chunk, uint64_t ordinal);
-// Called before dispatch starts again at the mark-delete position.
-void broker_chunking_note_rewind(struct broker_subscription *subscription);
-// Adds to `spared` the unacknowledged chunks up to `ordinal` whose message ends behind it. Knows
-// only chunks that were sent since the subscription last had no consumer.
-void broker_chunking_collect_unfinished(struct broker_subscription *subscription, uint64_t ordinal,
-                                        struct broker_ordinal_set *spared);
 
 // Returns the message at a consumer that has this entry as a chunk, or NULL.
 struct broker_chunked_message *broker_chunked_of(const struct broker_subscription *subscription,

@@ -7,6 +7,8 @@
 #include "broker/storage/log/readers/scattered_read.h"
 #include "broker/storage/log/thinning.h"
 #include "broker/topic/blocked_reason.h"
+#include "broker/topic/chunk_index.h"
+#include "broker/topic/deferred_ack.h"
 #include "broker/topic/delivery.h"
 #include "broker/topic/mixed_keys.h"
 #include "broker/topic/oversized.h"
@@ -223,6 +225,8 @@ static bool entry_dispatch(struct broker_subscription *subscription,
     rt_err err = broker_entry_facts(rt_slice_bytes(entry->payload), &facts);
     if (facts.needs_conversion && !conversion_prepare(subscription, &facts)) return false;
     bool is_message = !err && !facts.is_marker;
+    if (is_message && facts.is_chunk && subscription->reads == BROKER_READS_NEW)
+        broker_chunk_index_note(subscription, entry, &facts);
     if (is_message && has_keys(subscription) &&
         !broker_mixed_keys_admit(subscription, entry, &facts, scratch))
         return false;
@@ -604,6 +608,16 @@ static bool next_dispatch(struct broker_subscription *subscription,
     return entry_dispatch(subscription, entry, scratch);
 }
 
+static bool features_pause(const struct broker_subscription *subscription) {
+    for (const struct broker_feature *feature = subscription->topic->features; feature;
+         feature = feature->next) {
+        if (feature->kind->is_dispatch_paused &&
+            feature->kind->is_dispatch_paused(feature, subscription))
+            return true;
+    }
+    return false;
+}
+
 static void dispatch(struct rt_account_wait *turn) {
     struct broker_subscription *subscription =
         rt_container_of(turn, struct broker_subscription, turn_wait);
@@ -611,12 +625,9 @@ static void dispatch(struct rt_account_wait *turn) {
     if (subscription->is_reading || subscription->is_fenced) return;
     end_tell(subscription);
     if (subscription->has_oversized) broker_oversized_consumers_recheck(subscription);
-    for (const struct broker_feature *feature = subscription->topic->features; feature;
-         feature = feature->next) {
-        if (feature->kind->is_dispatch_paused &&
-            feature->kind->is_dispatch_paused(feature, subscription))
-            return;
-    }
+    const bool is_paused = features_pause(subscription);
+    if ((subscription->notes && broker_deferred_ack_continue(subscription, is_paused)) || is_paused)
+        return;
     bool has_rate = broker_subscription_has_rate(subscription);
     struct broker_entry_messages scratch = {0};
     while (has_left(subscription) && !(has_rate && is_throttled(subscription)) &&
@@ -661,4 +672,5 @@ uint64_t broker_features_seeing(const struct broker_topics *topics) {
 void broker_dispatch_init(struct broker_subscription *subscription) {
     subscription->seeing_features = broker_features_seeing(subscription->topic->topics);
     rt_flush_init(&subscription->dispatch, dispatch_run, "broker.dispatch");
+    broker_deferred_ack_load(subscription);
 }

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "broker/names/internal_clients.h"
+#include "broker/topic/chunk_mark.h"
 #include "broker/topic/events.h"
 #include "broker/topic/pieces.h"
 #include "broker/topic/queue_topic.h"
@@ -241,6 +242,8 @@ static void pieces_submit(struct broker_publish *whole, struct broker_pieces *pi
 // Stores the entry if all features agree.
 static void submit(struct broker_publish *publish, const struct broker_entry_facts *facts,
                    struct rt_slice entry) {
+    if (facts->is_chunk && !broker_topic_mark_chunks(publish->topic))
+        return hold_back(publish, entry);
     publish->facts = facts;
     enum broker_publish_decision decision = features_decide(publish, rt_slice_bytes(entry));
     if (decision == BROKER_PUBLISH_WAIT) return hold_back(publish, entry);

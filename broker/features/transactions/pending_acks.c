@@ -11,6 +11,7 @@
 #include "broker/features/transactions/held_acks.h"
 #include "broker/features/transactions/stats.h"
 #include "broker/names/internal_clients.h"
+#include "broker/topic/chunk_mark.h"
 #include "broker/topic/events.h"
 #include "broker/topic/trimming.h"
 #include "runtime/log.h"
@@ -175,6 +176,7 @@ static void entries_copy(struct broker_txn_ack *ack) {
 // ENDING TRANSACTIONS
 
 static void txn_drop(struct pending_acks *self, struct broker_acking_txn *txn) {
+    if (txn->upto) broker_subscription_wake(self->subscription);  // see is_dispatch_paused
     broker_held_acks_drop(&self->held, txn);
     self->subscription->txn_changes++;
 }
@@ -602,11 +604,17 @@ static bool limit_trim(struct broker_feature *feature, uint64_t *consumed) {
     return true;
 }
 
-static bool is_replaying_acks(const struct broker_feature *feature,
-                              const struct broker_subscription *subscription) {
+// On a topic with chunks, dispatch does not pass the entries of a cumulative acknowledgement before
+// its transaction ends. The consumer would get the end of a message without its first chunks, and
+// its next cumulative acknowledgement would cover the message.
+static bool is_dispatch_paused(const struct broker_feature *feature,
+                               const struct broker_subscription *subscription) {
     const struct pending_acks *self = subscription_acks_find(
         rt_container_of(feature, const struct pending, feature), subscription);
-    return self && self->is_replaying;
+    if (!self || self->is_replaying) return self != NULL;
+    return self->held.cumulative &&
+           broker_subscription_first_new(subscription) <= self->held.cumulative->upto->ordinal &&
+           broker_topic_has_chunks(feature->topic);
 }
 
 static bool is_entry_held_by_txn(struct broker_feature *feature,
@@ -628,6 +636,6 @@ const struct broker_feature_kind broker_feature_pending_acks = {
     .on_cursor_reset = on_cursor_reset,
     .destroy = destroy,
     .limit_trim = limit_trim,
-    .is_dispatch_paused = is_replaying_acks,
+    .is_dispatch_paused = is_dispatch_paused,
     .is_entry_withheld = is_entry_held_by_txn,
 };

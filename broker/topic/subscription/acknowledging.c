@@ -1,6 +1,7 @@
 // Acknowledgements of consumers, features and operators.
 #include "broker/names/internal_clients.h"
-#include "broker/topic/chunks.h"
+#include "broker/topic/chunk_index.h"
+#include "broker/topic/deferred_ack.h"
 #include "broker/topic/events.h"
 #include "broker/topic/subscription/internal.h"
 
@@ -75,34 +76,19 @@ void broker_consumer_ack(struct broker_consumer *consumer, const struct broker_e
                         .subscription = subscription, .consumer = consumer);
 }
 
-// A consumer gets a chunked message at its last chunk, so an acknowledgement up to `ordinal` must
-// spare the chunks of messages that end later. Acknowledges the other entries behind the first such
-// chunk one by one. Returns the ordinal before that chunk, or `ordinal` if there is none.
-static uint64_t unfinished_chunks_spare(struct broker_subscription *subscription,
-                                        uint64_t ordinal) {
-    const struct broker_acks *acks = broker_subscription_acks(subscription);
-    struct broker_ordinal_set spared = {0};
-    if (!subscription->notes) return ordinal;
-    broker_chunking_collect_unfinished(subscription, ordinal, &spared);
-    const uint64_t first = broker_ordinal_set_next(&spared, 1);
-    for (uint64_t at = first; at && at <= ordinal; at = broker_acks_next_open(acks, at + 1)) {
-        if (!broker_ordinal_set_has(&spared, at) && ack_one(subscription, at, NULL, 0))
-            BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, at, at,
-                            .subscription = subscription);
-    }
-    broker_ordinal_set_clear(&spared);
-    return first ? first - 1 : ordinal;
-}
-
 void broker_subscription_ack_upto(struct broker_subscription *subscription, uint64_t ordinal,
                                   const uint64_t *words, size_t count) {
+    const struct broker_ledger_list *spans = spans_of(subscription);
     if (count && ordinal) ordinal--;
-    const uint64_t mark = unfinished_chunks_spare(subscription, ordinal);
-    bool moves = mark > broker_subscription_acks(subscription)->done;
-    if (subscription->cursor)
-        (void)managed_cursor_ack_upto(subscription->cursor, mark);
+    const bool spares =
+        broker_chunk_index_is_needed(subscription) && ordinal > broker_ledger_list_first(spans);
+    const bool moves = !spares && ordinal > broker_subscription_acks(subscription)->done;
+    if (spares)
+        broker_subscription_ack_sparing(subscription, broker_position_of(spans, ordinal));
+    else if (subscription->cursor)
+        (void)managed_cursor_ack_upto(subscription->cursor, ordinal);
     else
-        (void)broker_acks_add_upto(subscription->own, mark);
+        (void)broker_acks_add_upto(subscription->own, ordinal);
     if (count) subscription->partial_acks += !ack_one(subscription, ordinal + 1, words, count);
     if (moves) broker_place_follow_mark(subscription);
     // Wakes dispatch, which tells the consumers that a terminated topic has ended.
@@ -116,17 +102,18 @@ void broker_consumer_ack_upto(struct broker_consumer *consumer, const struct bro
     if (broker_subscription_is_shared(subscription)) return;
     uint64_t backlog = broker_subscription_backlog(subscription);
     uint64_t first = broker_subscription_acks(subscription)->done + 1;
-    broker_subscription_ack_upto(subscription, ordinal, id->unacked,
-                                 ordinal ? id->unacked_words : 0);
-    const uint64_t last = is_partial_batch_ack(id) && ordinal ? ordinal - 1 : ordinal;
+    const bool is_partial = is_partial_batch_ack(id);
+    const bool spares = !is_partial && broker_chunk_index_is_needed(subscription);
+    if (spares)
+        broker_subscription_ack_sparing(subscription, id->position);
+    else
+        broker_subscription_ack_upto(subscription, ordinal, id->unacked,
+                                     ordinal ? id->unacked_words : 0);
+    const uint64_t last = is_partial && ordinal ? ordinal - 1 : ordinal;
     const uint64_t done = broker_subscription_acks(subscription)->done;
-    const bool has_spared = done < last;
-    BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, first, has_spared ? done : last,
+    BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, first, done < last ? done : last,
                     .subscription = subscription, .consumer = consumer);
-    if (has_spared)
-        broker_place_ack(subscription, broker_position_of(spans_of(subscription), done), true);
-    else if (!is_partial_batch_ack(id))
-        broker_place_ack(subscription, id->position, true);
+    if (!spares && !is_partial) broker_place_ack(subscription, id->position, true);
     broker_stats_acked(consumer, backlog - broker_subscription_backlog(subscription));
 }
 

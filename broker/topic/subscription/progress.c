@@ -1,5 +1,5 @@
 // How far the dispatch of a subscription has come, and how it is woken or sent back.
-#include "broker/topic/chunks.h"
+#include "broker/topic/chunk_index.h"
 #include "broker/topic/subscription/internal.h"
 
 uint64_t broker_subscription_backlog(const struct broker_subscription *subscription) {
@@ -40,7 +40,7 @@ void broker_subscription_mark_due(struct broker_subscription *subscription, uint
 void broker_subscription_rewind(struct broker_subscription *subscription) {
     if (!subscription->is_reading) broker_subscription_read_drop(subscription);
     subscription->is_stale = subscription->is_reading;
-    broker_chunking_note_rewind(subscription);
+    broker_chunk_index_free(subscription);
     subscription->rewound_last = broker_subscription_sent_bound(subscription);
     subscription->next = broker_subscription_acks(subscription)->done + 1;
     broker_place_rewind(subscription);

@@ -6,6 +6,8 @@
 #include "broker/names/internal_clients.h"
 #include "broker/storage/log/cursor_numbers.h"
 #include "broker/topic/batch_front.h"
+#include "broker/topic/chunk_index.h"
+#include "broker/topic/deferred_ack.h"
 #include "broker/topic/events.h"
 #include "broker/topic/queue_topic.h"
 #include "broker/topic/subscription/internal.h"
@@ -72,6 +74,8 @@ struct broker_subscription *broker_subscription_new(struct broker_topic *topic,
 
 void broker_subscription_free(struct broker_subscription *subscription) {
     assert(!subscription->is_reading && rt_list_is_empty(&subscription->consumers));
+    broker_deferred_ack_free(subscription);
+    broker_chunk_index_free(subscription);
     rt_flush_forget(subscription->topic->loop, &subscription->dispatch);
     rt_account_wait_cancel(&subscription->turn_wait);
     rt_timer_cancel(&subscription->throttle);
@@ -112,6 +116,7 @@ void broker_subscription_reset(struct broker_subscription *subscription, uint64_
     // The caller has disconnected the consumers, but the subscription may have been deleted and
     // recreated with new ones since.
     broker_subscription_disconnect(subscription);
+    broker_deferred_ack_cancel(subscription);
     if (subscription->cursor) queue_mark_rewound(subscription, done);
     if (subscription->cursor)
         managed_cursor_reset(subscription->cursor, done);

@@ -250,6 +250,41 @@ Test(broker_ack_replay, redeliveries_are_counted_over_several_transactions) {
     end(&stage);
 }
 
+static void ack_both_cumulatively(struct stage *stage) {
+    static const struct broker_entry_id id = {.position = {STAGE_LEDGER, 1}};
+    static struct broker_txn_ack ack;
+    stage->subscription = subscription;
+    open_log(stage);
+    ack = (struct broker_txn_ack){
+        .id = {0, 2}, .is_cumulative = true, .ids = &id, .count = 1, .done = on_acked};
+    broker_txn_ack(subscription, &ack);
+}
+
+static void commit(struct stage *stage) {
+    ending = (struct broker_txn_end){
+        .id = {0, 2}, .commits = true, .low_watermark = -1, .done = on_ended};
+    broker_txn_end_on_subscription(&stage->topic, RT_BYTES_LITERAL("c"), &ending);
+}
+
+// The third entry may be the last chunk of a message whose first one the transaction holds.
+Test(broker_ack_replay, dispatch_waits_for_a_cumulative_ack_only_on_a_topic_with_chunks) {
+    for (unsigned has_chunks = 0; has_chunks < 2; has_chunks++) {
+        struct proto_ml_property mark = {RT_BYTES_LITERAL("geminga.chunks"), RT_BYTES_LITERAL("1")};
+        struct stage stage;
+        begin(&stage);
+        stage.info.info.properties = &mark;
+        stage.info.info.property_count = has_chunks;
+        stage_append(&stage, 1, (struct stage_message){0});
+        stage_turn(&stage, ack_both_cumulatively);
+        stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, 10);
+        cr_expect_eq(stage.consumers[0].count, !has_chunks);
+        stage_turn(&stage, commit);
+        cr_expect_eq(subscription->cursor->acks.done, 2);
+        cr_expect_eq(stage.consumers[0].count, 1);
+        end(&stage);
+    }
+}
+
 static void return_first(struct stage *stage) {
     broker_subscription_return_withheld(stage->subscription, 1);
 }

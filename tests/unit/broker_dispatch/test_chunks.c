@@ -1,5 +1,6 @@
 // Chunked messages on all types of subscriptions.
 #include <stdio.h>
+#include <string.h>
 
 #include "broker/topic/chunks.h"
 #include "tests/unit/broker_dispatch/stage.h"
@@ -402,6 +403,153 @@ Test(broker_chunks, a_cumulative_ack_of_an_earlier_connection_leaves_no_first_ch
     expect_got(0, "1");
     ack_upto(4);
     cr_assert_eq(backlog(), 0);
+    stage_close(&stage);
+}
+
+// As after a move of the topic: its record has the mark, and the subscription has read nothing.
+static void unread_open(const char *entries) {
+    static struct proto_ml_property mark;
+    mark = (struct proto_ml_property){RT_BYTES_LITERAL("geminga.chunks"), RT_BYTES_LITERAL("1")};
+    stage_open(&stage);
+    stage.topic.name.is_persistent = true;
+    stage.info.info.properties = &mark;
+    stage.info.info.property_count = 1;
+    stage_turn(&stage, stage_make_durable);
+    stage_join(&stage, 0, BROKER_SUB_EXCLUSIVE, 0);
+    publish(entries);
+}
+
+Test(broker_chunks, a_cumulative_ack_spares_chunks_that_were_not_sent_again_yet) {
+    for (uint32_t permits = 0; permits < 6; permits++) {
+        ordered_open();
+        publish("b0 a0 b1 b2 a1 x0 a2");
+        rejoin(permits);
+        ack_upto(6);
+        rejoin(100);
+        expect_got(0, "2 5 7");
+        ack_upto(7);
+        cr_assert_eq(backlog(), 0);
+        stage_close(&stage);
+    }
+}
+
+Test(broker_chunks, a_cumulative_ack_spares_chunks_that_only_another_broker_has_sent) {
+    unread_open("b0 a0 b1 b2 a1 x0 a2");
+    ack_upto(6);
+    cr_assert_eq(backlog(), 3);
+    stage_flow(&stage, 0, 100);
+    expect_got(0, "2 5 7");
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_cumulative_ack_reads_nothing_without_chunks_or_behind_dispatch) {
+    for (int has_chunks = 0; has_chunks < 2; has_chunks++) {
+        ordered_open();
+        rejoin(has_chunks ? 100 : 0);
+        publish(has_chunks ? "x0 a0 a1 a2 x0" : "x0 x0 x0 x0 x0");
+        (void)stage_entries_asked();
+        ack_upto(5);
+        cr_assert_eq(backlog(), 0);
+        cr_assert_eq(stage_entries_asked(), 0);
+        stage_close(&stage);
+    }
+}
+
+Test(broker_chunks, a_deferred_ack_outlasts_its_consumer_and_nothing_of_it_is_sent_meanwhile) {
+    unread_open("x0 a0 x0 a1 x0 a2");
+    stage_hold_read(1);
+    ack_upto(3);
+    ack_upto(5);
+    ack_upto(1);
+    rejoin(100);
+    expect_got(0, "");
+    stage_leave(&stage, 0);
+    stage_turn(&stage, stage_release_read);
+    cr_assert_eq(backlog(), 3);
+    stage_close(&stage);
+}
+
+Test(broker_chunks, a_deferred_ack_takes_no_failed_read_for_an_entry_without_chunks) {
+    unread_open("x0 a0 x0 a1 a2");
+    stage_fail_reads(2, 2, RT_EUNREACHABLE);
+    ack_upto(3);
+    stage_pass_ms(&stage, HOUR_MS);
+    cr_assert_eq(backlog(), 4);
+    stage_fail_reads(0, 0, RT_OK);
+    stage_pass_ms(&stage, HOUR_MS);
+    cr_assert_eq(backlog(), 3);
+    stage_close(&stage);
+}
+
+static void seek_to_start(struct stage *self) {
+    broker_subscription_reset(self->subscription, 0);
+}
+
+Test(broker_chunks, a_seek_ends_a_deferred_ack) {
+    unread_open("x0 a0 x0");
+    stage_hold_read(1);
+    ack_upto(3);
+    stage_turn(&stage, seek_to_start);
+    stage_turn(&stage, stage_release_read);
+    stage_join(&stage, 1, BROKER_SUB_EXCLUSIVE, 100);
+    expect_got(1, "1 2 3");
+    stage_close(&stage);
+}
+
+static uint64_t reopened_done;
+
+// Opens the cursor again, with the numbers that it has stored and the mark at `reopened_done`.
+static void subscription_reopen(struct stage *self) {
+    struct managed_cursor *cursor = self->subscription->cursor;
+    HASH_DEL(self->topic.subscriptions, self->subscription);
+    broker_subscription_free(self->subscription);
+    managed_cursor_reset(cursor, reopened_done);
+    struct broker_subscription *made =
+        broker_subscription_new(&self->topic, RT_BYTES_LITERAL("durable"), cursor, 0);
+    broker_dispatch_init(made);
+    HASH_ADD_KEYPTR(hh, self->topic.subscriptions, made->name, strlen(made->name), made);
+    self->subscription = made;
+}
+
+// An earlier release keeps the cursor's numbers during a seek.
+Test(broker_chunks, the_next_owner_applies_a_deferred_ack_unless_the_cursor_was_moved) {
+    for (reopened_done = 0; reopened_done < 2; reopened_done++) {
+        unread_open("x0 x0 a0 x0 a1 a2");
+        ack_upto(1);
+        stage_hold_read(1);
+        ack_upto(4);
+        stage_leave(&stage, 0);
+        stage_turn(&stage, subscription_reopen);
+        stage_turn(&stage, stage_release_read);
+        cr_assert_eq(backlog(), reopened_done ? 3 : 6);
+        stage_close(&stage);
+    }
+}
+
+static void delivery_ignore(struct broker_consumer *consumer,
+                            const struct broker_delivery *delivery) {
+    (void)consumer;
+    (void)delivery;
+}
+
+static void many_complete(struct stage *self) {
+    for (unsigned i = 0; i < BROKER_LOOSE_CHUNKS_MAX + 100; i++)
+        entry_put(self, "many", (int)(i % 2), 2);
+    broker_topic_wake(&self->topic);
+}
+
+Test(broker_chunks, a_cumulative_ack_spares_a_message_around_more_chunks_than_are_remembered) {
+    static struct broker_consumer_events events;
+    ordered_open();
+    rejoin(INT32_MAX);
+    events = *stage.consumers[0].base.events;
+    events.deliver = delivery_ignore;
+    stage.consumers[0].base.events = &events;
+    publish("a0");
+    stage_turn(&stage, many_complete);
+    publish("b0 x0 a1 a2 b1 b2");
+    ack_upto(BROKER_LOOSE_CHUNKS_MAX + 103);
+    cr_assert_eq(backlog(), 6);
     stage_close(&stage);
 }
 
