@@ -46,6 +46,17 @@ void client_acks_send_later(struct client_receiver *receiver) {
         rt_timer_after(&receiver->ack_timer, receiver->options->ack_delay_ms * RT_NS_PER_MS);
 }
 
+// For a message whose chunk positions were forgotten at a reconnection, redelivery or seek. Once
+// its first chunk is acknowledged, the broker discards those up to the last one.
+static void first_chunk_ack(struct client_receiver *receiver, const struct client_id *id) {
+    // An id that the application has filled itself may have zeros here.
+    if (!id->first_ledger && !id->first_entry) return;
+    struct client_id first = *id;
+    first.ledger = id->first_ledger;
+    first.entry = id->first_entry;
+    client_acks_add(&receiver->acks, &first);
+}
+
 void client_receiver_ack(struct client_receiver *receiver, const struct client_id *id) {
     struct client_chunked_message *chunked =
         id->is_chunked ? client_chunk_assembly_find(&receiver->assembly, id) : NULL;
@@ -54,6 +65,7 @@ void client_receiver_ack(struct client_receiver *receiver, const struct client_i
             client_acks_add(&receiver->acks, &chunked->chunks[i]);
         client_chunk_assembly_forget(chunked);
     } else {
+        if (id->is_chunked) first_chunk_ack(receiver, id);
         client_acks_add(&receiver->acks, id);
     }
     client_acks_send_later(receiver);

@@ -420,3 +420,26 @@ static void cumulative_consume(struct rt_task *task) {
 Test(client_receiver, a_cumulative_acknowledgement_frees_earlier_chunked_messages) {
     taken_check(cumulative_consume, "ABxC");
 }
+
+static void forgotten_ack(struct rt_task *task) {
+    const struct client_id first = {.ledger = 3, .entry = 1, .batch_index = -1};
+    const struct client_id other = {.ledger = 3, .entry = 0, .batch_index = -1};
+    const struct client_id zero = {.batch_index = -1};
+    (void)task;
+    receiver_open("topic", false, "xAAA");
+    entries_take(0, 4);
+    client_chunk_assembly_clear(&receiver.assembly);  // as at a reconnection
+    client_receiver_ack(&receiver, &receiver.last);
+    cr_assert(client_acks_has(&receiver.acks, &receiver.last));
+    cr_assert(client_acks_has(&receiver.acks, &first));
+    cr_assert_not(client_acks_has(&receiver.acks, &other));
+    client_receiver_ack(&receiver,
+                        &(struct client_id){.ledger = 3, .batch_index = -1, .is_chunked = true});
+    cr_assert_not(client_acks_has(&receiver.acks, &zero));
+    client_receiver_fini(&receiver);
+}
+
+// The broker then discards the chunks in between.
+Test(client_receiver, an_acknowledgement_after_a_reconnection_includes_the_first_chunk) {
+    taken_check(forgotten_ack, "xA");
+}
