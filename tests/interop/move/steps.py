@@ -1,5 +1,6 @@
 """The steps of the move. Each leaves a whole cluster behind, so they may come in any order."""
 
+import functools
 import json
 import shutil
 import signal
@@ -96,12 +97,23 @@ def proxy(cluster, kind):
     cluster.proxies.remove(old)
 
 
+def is_healthy(cluster, broker):
+    """Apache's broker answers 500 until it owns the namespace of its health check."""
+    try:
+        cluster.ask("GET", "/admin/v2/brokers/health", server=broker)
+    except urllib.error.HTTPError as error:
+        if broker.kind == OURS or error.code != HTTPStatus.INTERNAL_SERVER_ERROR:
+            raise
+        return False
+    return True
+
+
 def brokers(cluster, kind):
     for broker in cluster.brokers:
         broker.kind = kind
         check_file(broker)
         broker.restart()
-        cluster.ask("GET", "/admin/v2/brokers/health", server=broker)
+        wait_until("the broker is healthy", functools.partial(is_healthy, cluster, broker), PATIENCE_S)
         cluster.traffic.settle()
 
 
