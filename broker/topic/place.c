@@ -113,10 +113,12 @@ void broker_place_follow_mark(struct broker_subscription *subscription) {
     uint64_t done = broker_subscription_acks(subscription)->done;
     if (!subscription->place || done <= broker_ledger_list_first(ledger_list_of(subscription)))
         return;
-    // A stored start may have advanced over positions that are not in the log.
-    if (is_stored_in_cursor(subscription) && subscription->place->start.ledger != INT64_MAX)
-        return start_position_raise(subscription, position_after_mark(subscription));
-    start_position_set(subscription, position_after_mark(subscription));
+    if (!is_stored_in_cursor(subscription) || subscription->place->start.ledger == INT64_MAX)
+        return start_position_set(subscription, position_after_mark(subscription));
+    // Individual acknowledgements may have carried the mark across a gap with compacted entries.
+    if (managed_cursor_positions_are_kept(subscription->cursor))
+        return broker_place_update(subscription);
+    start_position_raise(subscription, position_after_mark(subscription));
 }
 
 void broker_place_reset(struct broker_subscription *subscription) {

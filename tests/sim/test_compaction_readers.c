@@ -402,7 +402,8 @@ static void second_ledger_drop(struct rt_task *task) {
     managed_ledger_thin(world.topic->log, &thinning, on_table_stored);
 }
 
-Test(sim_compaction, a_message_from_a_gap_of_the_log_stays_when_its_neighbours_are_acknowledged) {
+// The table holds the compacted messages, and spares the first. Its original was in a gap.
+static void thinned_table_begin(void) {
     reader_begin(1);
     step(compacted_step(table_create));
     step(compacted_publish(&world, 35));
@@ -415,8 +416,36 @@ Test(sim_compaction, a_message_from_a_gap_of_the_log_stays_when_its_neighbours_a
     for (spared = 1; !messages[spared].is_held;) spared++;
     cr_assert(!broker_ordinal_of(spans, messages[spared].position));
     acks_some = false;
+}
+
+Test(sim_compaction, a_message_from_a_gap_of_the_log_stays_when_its_neighbours_are_acknowledged) {
+    thinned_table_begin();
     step(compacted_step(table_ack));
     only_spared_expect();
+}
+
+// Acknowledges the entries behind the gap one by one, which leaves the first ledger open.
+static void table_ack_behind_gap(struct rt_task *task) {
+    const struct broker_ledger_list *spans = managed_ledger_spans(world.topic->log);
+    for (uint64_t ordinal = managed_ledger_last_before_gap(world.topic->log) + 1;
+         ordinal <= broker_ledger_list_last(spans); ordinal++)
+        (void)broker_subscription_ack(table(), ordinal, NULL, 0);
+    table_store(task);
+}
+
+static void table_skip_to_gap(struct rt_task *task) {
+    (void)broker_subscription_skip(table(), managed_ledger_last_before_gap(world.topic->log));
+    table_store(task);
+}
+
+Test(sim_compaction, a_message_from_a_gap_of_the_log_stays_when_earlier_ones_are_skipped) {
+    thinned_table_begin();
+    step(compacted_step(table_ack_behind_gap));
+    step(compacted_step(table_skip_to_gap));
+    step(compacted_step(table_rejoin));
+    rt_sim_run_for(world.base.sim, RT_NS_PER_S);
+    cr_expect(messages[spared].is_held);
+    rt_sim_free(world.base.sim);
 }
 
 static void table_step_any(void) {

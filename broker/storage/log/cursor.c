@@ -81,13 +81,14 @@ void managed_cursor_set_position_properties(struct managed_cursor *cursor,
 
 bool managed_cursor_ack(struct managed_cursor *cursor, uint64_t ordinal) {
     bool is_new = broker_acks_add(&cursor->acks, ordinal);
-    if (is_new && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal);
+    if (is_new && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal, false);
     if (is_new) managed_cursor_changed(cursor);
     return is_new;
 }
 
 bool managed_cursor_ack_upto(struct managed_cursor *cursor, uint64_t ordinal) {
     bool is_new = broker_acks_add_upto(&cursor->acks, ordinal);
+    if (is_new && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal, true);
     if (is_new) managed_cursor_changed(cursor);
     return is_new;
 }
@@ -97,7 +98,7 @@ bool managed_cursor_ack_batch(struct managed_cursor *cursor, uint64_t ordinal,
     if (broker_acks_has(&cursor->acks, ordinal)) return false;
     managed_cursor_changed(cursor);
     bool is_done = broker_acks_add_batch(&cursor->acks, ordinal, words, word_count);
-    if (is_done && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal);
+    if (is_done && cursor->positions) managed_cursor_positions_insert_entry(cursor, ordinal, false);
     return is_done;
 }
 

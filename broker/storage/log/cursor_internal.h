@@ -95,7 +95,9 @@ void managed_cursor_free(struct managed_cursor *cursor);
 bool managed_cursor_positions_create(struct managed_cursor *cursor, struct proto_ml_position start);
 void managed_cursor_positions_insert(struct managed_cursor *cursor, struct proto_ml_position first,
                                      struct proto_ml_position end);
-void managed_cursor_positions_insert_entry(struct managed_cursor *cursor, uint64_t ordinal);
+// Does nothing for an entry that is not in the log. `is_cumulative`: with all earlier positions.
+void managed_cursor_positions_insert_entry(struct managed_cursor *cursor, uint64_t ordinal,
+                                           bool is_cumulative);
 void managed_cursor_positions_free(struct managed_cursor *cursor);
 // Appends the lowest ranges that fit into `size_max` bytes to an encoded state.
 void managed_cursor_positions_encode(const struct managed_cursor *cursor, size_t size_max,

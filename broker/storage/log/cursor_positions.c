@@ -51,7 +51,9 @@ static void range_add(struct cursor_positions *self, struct range added) {
             added.first = ranges[to].first;
         if (broker_position_compare(ranges[to].end, added.end) > 0) added.end = ranges[to].end;
     }
-    if (to != from + 1)
+    if (!to && ranges > self->memory)
+        self->ranges = --ranges;
+    else if (to != from + 1)
         memmove(ranges + from + 1, ranges + to, (self->count - to) * sizeof(*ranges));
     ranges[from] = added;
     self->count = self->count + 1 - (to - from);
@@ -82,12 +84,18 @@ bool managed_cursor_positions_create(struct managed_cursor *cursor,
     return cursor->positions->count > 0;
 }
 
-void managed_cursor_positions_insert_entry(struct managed_cursor *cursor, uint64_t ordinal) {
+void managed_cursor_positions_insert_entry(struct managed_cursor *cursor, uint64_t ordinal,
+                                           bool is_cumulative) {
     const struct broker_ledger_list *spans = &cursor->ledger->ledger_list;
     if (ordinal <= broker_ledger_list_first(spans) || ordinal > broker_ledger_list_last(spans))
         return;
     const struct proto_ml_position position = broker_position_of(spans, ordinal);
-    range_add(cursor->positions, (struct range){position, broker_position_next(position)});
+    const struct proto_ml_position first = is_cumulative ? (struct proto_ml_position){0} : position;
+    range_add(cursor->positions, (struct range){first, broker_position_next(position)});
+}
+
+bool managed_cursor_positions_are_kept(const struct managed_cursor *cursor) {
+    return cursor->positions;
 }
 
 bool managed_cursor_positions_have(const struct managed_cursor *cursor,

@@ -12,9 +12,10 @@
 
 #include "broker/storage/log/cursor.h"
 
-// Keeps the positions of all entries from `start` on that are acknowledged now, or individually
-// later. Does nothing if the cursor keeps positions already.
+// Keeps the positions of all entries from `start` on that are acknowledged now or later. Does
+// nothing if the cursor keeps positions already.
 void managed_cursor_positions_keep(struct managed_cursor *cursor, struct proto_ml_position start);
+bool managed_cursor_positions_are_kept(const struct managed_cursor *cursor);
 // Forgets all positions, and keeps no more.
 void managed_cursor_positions_clear(struct managed_cursor *cursor);
 bool managed_cursor_positions_have(const struct managed_cursor *cursor,
