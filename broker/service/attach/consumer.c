@@ -2,6 +2,7 @@
 // docs/protocols/pulsar-wire-behaviour.md, 9 to 13.
 #include <assert.h>
 
+#include "broker/features/compaction/compaction.h"
 #include "broker/features/compaction/messages.h"
 #include "broker/features/queues/filters/filters.h"
 #include "broker/features/replication/migration.h"
@@ -218,6 +219,19 @@ static bool has_capacity_for_ack(const struct broker_subscription *subscription,
            broker_acks_has(acks, ordinal) || broker_acks_batch(acks, ordinal);
 }
 
+// Whether the id lies after all messages of a readCompacted subscription whose log has no ledger.
+// It may be from another cluster or from before a restore, and a later message may get it. The end
+// of any other log bounds acknowledgements (broker_place_ack).
+static bool is_beyond_empty_log(const struct broker_subscription *subscription,
+                                const struct broker_entry_id *id) {
+    if (!subscription->place || managed_ledger_spans(subscription->topic->log)->count) return false;
+    struct proto_ml_position last = {-1, -1};
+    int32_t index;
+    (void)broker_compaction_find_last_message(subscription->topic, 0, &last, &index);
+    return broker_position_compare(id->position, last) > 0 &&
+           broker_position_compare(id->position, subscription->place->next) >= 0;
+}
+
 typedef void ack_fn(struct broker_consumer *core, const struct broker_entry_id *id);
 
 // A filter may have cut the batch, so that the id has other indexes than the stored entry.
@@ -235,6 +249,7 @@ static rt_err ack_map_and_apply(struct broker_consumer *core, struct broker_entr
 
 rt_err service_consumer_ack(struct service_consumer *consumer, const struct broker_entry_id *id) {
     if (!service_consumer_is_ready(consumer)) return RT_OK;
+    if (is_beyond_empty_log(consumer->core.subscription, id)) return RT_OK;
     if (!has_capacity_for_ack(consumer->core.subscription, id)) return RT_ETOOBIG;
     if (consumer->core.subscription->is_filtered)
         return ack_map_and_apply(&consumer->core, *id, broker_consumer_ack);
@@ -251,7 +266,7 @@ const char *service_consumer_ack_failure(rt_err err) {
 void service_consumer_ack_upto(struct service_consumer *consumer,
                                const struct broker_entry_id *id) {
     struct broker_consumer *core = &consumer->core;
-    if (!service_consumer_is_ready(consumer)) return;
+    if (!service_consumer_is_ready(consumer) || is_beyond_empty_log(core->subscription, id)) return;
     if (core->subscription->is_filtered && !broker_subscription_is_shared(core->subscription))
         (void)ack_map_and_apply(core, *id, broker_consumer_ack_upto);  // a later one covers it
     else

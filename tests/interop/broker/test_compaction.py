@@ -150,6 +150,22 @@ class Compaction(AdminCase):
         consumer = self.client.subscribe(self.topic, "s", is_read_compacted=True)
         self.assertEqual([consumer.receive(PATIENCE_MS).data() for _ in range(2)], [b"1", b"2"])
 
+    def test_ids_that_an_empty_topic_has_not_issued_acknowledge_nothing(self):
+        """A client may hold such ids from another cluster, or from before a restore."""
+        newest = self.client.create_producer(self.topic + "-other").send(b"").ledger_id()
+        options = {"is_read_compacted": True, "initial_position": pulsar.InitialPosition.Earliest}
+        for name in ("acknowledge", "acknowledge_cumulative"):
+            consumer = self.client.subscribe(self.topic, name, **options)
+            for ledger in range(newest, newest + 100):
+                getattr(consumer, name)(pulsar.MessageId(-1, ledger, 0))
+            consumer.close()
+        self.publish([("a", "1")])
+        self.compact()
+        self.publish([("b", "2")])
+        for name in ("acknowledge", "acknowledge_cumulative"):
+            with self.subTest(name):
+                self.assertEqual(self.client.subscribe(self.topic, name, **options).receive(PATIENCE_MS).data(), b"1")
+
     def test_skipping_a_message_does_not_discard_the_compacted_ledger(self):
         self.publish([(key, "1") for key in "abc"], batching_enabled=False)
         self.compact()
