@@ -35,8 +35,9 @@ void broker_chunk_index_extend(struct broker_subscription *subscription,
 // The entries that a cumulative acknowledgement may cover.
 struct broker_coverage {
     struct proto_ml_position mark;     // all up to this position
-    uint64_t last;                     // and those up to this ordinal, unless they are spared
-    struct broker_ordinal_set spared;  // the caller clears it
+    struct proto_ml_position last;     // and those up to this one, unless they are spared
+    struct proto_ml_position *spared;  // they ascend; the caller frees them
+    size_t spared_count;
     bool is_cut;  // too many chunks are spared, so it covers less than it names
 };
 // Returns what an acknowledgement up to a position before the end covers. The caller must

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/topic.h"
 #include "proto/pulsar/metadata_fields.h"
 #include "runtime/digest/crc32c.h"
@@ -156,10 +157,19 @@ static void duplicate_chunks_discard(struct broker_chunking *self,
     (void)group_prune(self, group);
 }
 
+// Whether an unacknowledged first chunk may be only in a compacted ledger.
+static bool may_owe_entries_without_ordinals(const struct broker_subscription *subscription) {
+    const struct managed_ledger *log = subscription->topic->log;
+    const struct broker_place *place = subscription->place;
+    return broker_place_is_before_log(subscription) ||
+           (place && managed_ledger_has_gap_from(
+                         log, broker_ordinal_upto(managed_ledger_spans(log), place->start)));
+}
+
 // Returns the first ordinal that is neither acknowledged nor loose. No entry before it can add a
 // chunk to a group any more.
 static uint64_t first_unsettled_ordinal(const struct broker_chunking *self) {
-    if (broker_place_is_before_log(self->subscription)) return 0;
+    if (may_owe_entries_without_ordinals(self->subscription)) return 0;
     const struct broker_acks *acks = broker_subscription_acks(self->subscription);
     uint64_t ordinal = broker_acks_next_open(acks, acks->done + 1);
     while (broker_ordinal_set_has(&self->loose, ordinal))

@@ -2,9 +2,11 @@
 
 #include <string.h>
 
+#include "broker/storage/log/thinning.h"
 #include "broker/topic/chunk_mark.h"
 #include "broker/topic/chunks.h"
 #include "broker/topic/topic.h"
+#include "runtime/sort.h"
 
 struct indexed_chunk {
     struct proto_ml_position position;
@@ -104,9 +106,12 @@ void broker_chunk_index_free(struct broker_subscription *subscription) {
 
 // POSITIONS
 
-static bool is_before_log(const struct chunk_index *self, struct proto_ml_position position) {
+// Whether a compacted ledger may have entries from this position on that the log lacks.
+static bool log_lacks_entries_from(const struct chunk_index *self, struct proto_ml_position from) {
     const struct broker_ledger_list *spans = ledger_list_of(self);
-    return !spans->count || position.ledger < broker_ledger_list_at(spans, 0)->ledger;
+    return !spans->count || from.ledger < broker_ledger_list_at(spans, 0)->ledger ||
+           managed_ledger_has_gap_from(self->subscription->topic->log,
+                                       broker_ordinal_upto(spans, from));
 }
 
 // Returns the first position at or after `from` that may be unacknowledged.
@@ -116,7 +121,7 @@ static struct proto_ml_position next_open(const struct chunk_index *self,
     const struct broker_place *place = self->subscription->place;
     if (place && place->start.ledger != INT64_MAX && precedes(from, place->start))
         from = place->start;
-    if (place && is_before_log(self, from)) return from;
+    if (place && log_lacks_entries_from(self, from)) return from;
     const uint64_t ordinal =
         broker_acks_next_open(broker_subscription_acks(self->subscription),
                               broker_ordinal_upto(spans, broker_position_previous(from)) + 1);
@@ -127,7 +132,10 @@ static struct proto_ml_position next_open(const struct chunk_index *self,
 }
 
 static bool is_acked(const struct chunk_index *self, struct proto_ml_position position) {
-    return precedes(position, next_open(self, position));
+    const struct broker_subscription *subscription = self->subscription;
+    const uint64_t ordinal = broker_ordinal_of(ledger_list_of(self), position);
+    if (ordinal) return broker_acks_has(broker_subscription_acks(subscription), ordinal);
+    return !subscription->place || broker_place_has_acked(subscription, position);
 }
 
 // Returns the position before which dispatch has come to every unacknowledged entry.
@@ -227,20 +235,25 @@ static void given_up_messages_free(struct chunk_index *self) {
     }
 }
 
-static void message_spare(const struct chunk_index *self, const struct unfinished_message *message,
-                          struct broker_coverage *coverage) {
-    const struct indexed_chunk *chunks = message->chunks.items + message->chunks.first;
-    if (!precedes(coverage->mark, chunks[0].position))
-        coverage->mark = broker_position_previous(chunks[0].position);
-    for (size_t i = 0; i < message->chunks.count; i++) {
-        const uint64_t ordinal = broker_ordinal_of(ledger_list_of(self), chunks[i].position);
-        // The cursor cannot acknowledge single entries before the log. If it acknowledged later
-        // ones, a message across the start of the log would lose its end but not its beginning.
-        if (ordinal)
-            (void)broker_ordinal_set_add(&coverage->spared, ordinal);
-        else
-            coverage->last = 0;
+static int position_order(const void *a, const void *b) {
+    return broker_position_compare(*(const struct proto_ml_position *)a,
+                                   *(const struct proto_ml_position *)b);
+}
+
+static void unfinished_chunks_spare(const struct chunk_index *self,
+                                    struct broker_coverage *coverage) {
+    if (!self->unfinished) return;
+    struct proto_ml_position *spared = rt_alloc(self->unfinished_chunks * sizeof(*spared));
+    size_t count = 0;
+    for (const struct unfinished_message *at = self->unfinished; at; at = at->hh.next) {
+        const struct indexed_chunk *chunks = at->chunks.items + at->chunks.first;
+        for (size_t i = 0; i < at->chunks.count; i++) {
+            if (!precedes(coverage->last, chunks[i].position)) spared[count++] = chunks[i].position;
+        }
     }
+    coverage->spared = spared;
+    coverage->spared_count = rt_sort_unique(spared, count, sizeof(*spared), position_order);
+    if (count) coverage->mark = broker_position_previous(spared[0]);
 }
 
 struct broker_coverage broker_chunk_index_cover(struct broker_subscription *subscription,
@@ -257,8 +270,7 @@ struct broker_coverage broker_chunk_index_cover(struct broker_subscription *subs
             chunk_pass(self, queue_pop(&self->ahead));
     }
     given_up_messages_free(self);
-    coverage.last = broker_ordinal_upto(ledger_list_of(self), coverage.mark);
-    for (const struct unfinished_message *at = self->unfinished; at; at = at->hh.next)
-        message_spare(self, at, &coverage);
+    coverage.last = coverage.mark;
+    unfinished_chunks_spare(self, &coverage);
     return coverage;
 }

@@ -1,6 +1,7 @@
 #include "broker/topic/deferred_ack.h"
 
 #include "broker/storage/log/cursor_numbers.h"
+#include "broker/storage/log/cursor_positions.h"
 #include "broker/storage/log/readers/scan.h"
 #include "broker/topic/chunk_index.h"
 #include "broker/topic/delivery.h"
@@ -135,17 +136,33 @@ void broker_deferred_ack_load(struct broker_subscription *subscription) {
 
 // ACKNOWLEDGING
 
-static void covered_ack(struct broker_subscription *subscription,
-                        const struct broker_coverage *coverage) {
+// Acknowledges the entries behind `after` up to `last`, also compacted ones without an ordinal.
+static void range_ack(struct broker_subscription *subscription, struct proto_ml_position after,
+                      struct proto_ml_position last) {
+    const struct broker_ledger_list *spans = ledger_list_of(subscription);
     const struct broker_acks *acks = broker_subscription_acks(subscription);
-    const uint64_t mark = broker_ordinal_upto(ledger_list_of(subscription), coverage->mark);
-    if (managed_cursor_ack_upto(subscription->cursor, mark)) broker_place_follow_mark(subscription);
-    for (uint64_t at = broker_acks_next_open(acks, mark + 1); at <= coverage->last;
-         at = broker_acks_next_open(acks, at + 1)) {
-        if (!broker_ordinal_set_has(&coverage->spared, at) &&
-            managed_cursor_ack(subscription->cursor, at))
+    const uint64_t end = broker_ordinal_upto(spans, last);
+    if (subscription->place) {
+        managed_cursor_positions_keep(subscription->cursor, subscription->place->start);
+        managed_cursor_positions_add(subscription->cursor, broker_position_next(after),
+                                     broker_position_next(last));
+    }
+    for (uint64_t at = broker_ordinal_upto(spans, after); at < end;) {
+        at = broker_acks_next_open(acks, at + 1);
+        if (at <= end && managed_cursor_ack(subscription->cursor, at))
             BROKER_HAPPENED(subscription->topic, BROKER_EVENT_ACKED, at, at,
                             .subscription = subscription);
+    }
+}
+
+static void covered_ack(struct broker_subscription *subscription,
+                        const struct broker_coverage *coverage) {
+    (void)managed_cursor_ack_upto(
+        subscription->cursor, broker_ordinal_upto(ledger_list_of(subscription), coverage->mark));
+    for (size_t i = 0; i < coverage->spared_count; i++) {
+        const bool is_last = i + 1 == coverage->spared_count;
+        range_ack(subscription, coverage->spared[i],
+                  is_last ? coverage->last : broker_position_previous(coverage->spared[i + 1]));
     }
     broker_place_ack(subscription, coverage->mark, true);
 }
@@ -163,7 +180,7 @@ void broker_subscription_ack_sparing(struct broker_subscription *subscription,
     struct broker_coverage coverage =
         broker_chunk_index_cover(subscription, earlier_of(upto, known));
     covered_ack(subscription, &coverage);
-    broker_ordinal_set_clear(&coverage.spared);
+    rt_free(coverage.spared);
     if (coverage.is_cut || broker_position_compare(upto, known) <= 0)
         broker_deferred_ack_cancel(subscription);
     else
