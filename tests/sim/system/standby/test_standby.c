@@ -200,7 +200,8 @@ static void absent_broker_plan_draw(struct plan *plan, uint64_t seed) {
     plan->features |= WITH(TWO_BROKERS);
     struct step *at = &plan->steps[LARGE_STEPS / 2 - 1];
     at[0] = (struct step){&pair_end_act, .number = 0};  // which ends all faults
-    at[2] = (struct step){act_find("cut a broker from the metadata"), .number = (unsigned)seed / 6,
+    const unsigned number = (unsigned)seed / 6 % 1000;  // a larger one would delay the cut too long
+    at[2] = (struct step){act_find("cut a broker from the metadata"), .number = number,
                           .duration_ms = EXPIRY_MS + SWITCH_MS, .pause_ms = EXPIRY_MS};
     at[1].pause_ms = 0;
     at[4] = (struct step){&switches, .pause_ms = EXPIRY_MS};
