@@ -151,10 +151,10 @@ def check_grants(broker):
 
 class RocketMq:
     """A route like those of day_clients.py: a queue for each lane, and a group for each reader. Python has no client,
-    so it speaks the wire and acts as Java's does: after a lost connection or the code UNAVAILABLE, a send is repeated
-    twice at most. A reader then goes on from its group's offsets."""
+    so it speaks the wire and acts as Java's does: after a lost connection or the codes UNAVAILABLE and GO_AWAY, a send
+    is repeated twice at most. A reader then goes on from its group's offsets."""
 
-    name, ATTEMPTS, UNAVAILABLE, NOTHING_NEW = "rocketmq", 3, 14, (19, 20)
+    name, ATTEMPTS, UNAVAILABLE, GO_AWAY, NOTHING_NEW = "rocketmq", 3, 14, 1500, (19, 20)
     repeated: set[bytes] = set()  # These messages may be stored twice (docs/rocketmq.md, "Sending").
 
     class Interrupted(Exception):
@@ -171,6 +171,8 @@ class RocketMq:
     def checked(self, answer, *codes):
         if answer.code == self.UNAVAILABLE:
             raise self.Interrupted(answer.remark)
+        if answer.code == self.GO_AWAY:
+            raise ConnectionRefusedError(answer.remark)
         return answer if answer.code in codes else answer.ok()
 
     def prepare(self):
@@ -190,7 +192,8 @@ class RocketMq:
                     return done(True)
                 except (self.Interrupted, ConnectionError, ssl.SSLEOFError) as error:
                     self.day.log(f"{self.name}, lane {lane}: {error!r}")
-                    self.repeated.add(data)
+                    if not isinstance(error, ConnectionRefusedError):
+                        self.repeated.add(data)
                     if not isinstance(error, self.Interrupted):
                         stack.close()
                         wire = None
