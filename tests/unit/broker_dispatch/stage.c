@@ -155,6 +155,7 @@ static void cursors_free(struct broker_subscription **table) {
     HASH_ITER (hh, *table, item, next) {
         if (!item->cursor) continue;
         broker_acks_fini(&item->cursor->acks);
+        managed_cursor_positions_free(item->cursor);
         rt_arena_fini(&item->cursor->property_memory);
         rt_arena_fini(&item->cursor->number_memory);
         HASH_DEL(*table, item);
